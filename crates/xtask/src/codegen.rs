@@ -82,9 +82,9 @@ fn generate(root: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     let mut compiler = protox::Compiler::new([&proto])?;
     compiler.include_source_info(true).include_imports(true).open_files(&files)?;
     let descriptors = compiler.file_descriptor_set();
-    let scratch = Scratch::new()?;
+    let scratch = tempfile::tempdir().context("cannot create a temporary directory")?;
     let mut config = prost_build::Config::new();
-    config.btree_map(["."]).bytes(["."]).out_dir(&scratch.0);
+    config.btree_map(["."]).bytes(["."]).out_dir(scratch.path());
     for file in descriptors.file.iter().filter(|file| EXTENSIBLE.contains(&file.name())) {
         let messages = file.message_type.iter().map(|message| message.name());
         for name in messages.chain(file.enum_type.iter().map(|values| values.name())) {
@@ -94,32 +94,14 @@ fn generate(root: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     tonic_prost_build::configure()
         .build_transport(false)
         .emit_rerun_if_changed(false)
-        .out_dir(&scratch.0)
+        .out_dir(scratch.path())
         .compile_fds_with_config(descriptors, config)
         .context("cannot generate code")?;
     // Reflection does not serve comments, and without source info the file is a tenth of the size.
     let descriptors = compiler.include_source_info(false).encode_file_descriptor_set();
     let mut made = BTreeMap::from([(DESCRIPTORS.to_owned(), descriptors)]);
-    for path in walk(&scratch.0, |_| true)? {
-        made.insert(relative(&scratch.0, &path), fs::read(&path)?);
+    for path in walk(scratch.path(), |_| true)? {
+        made.insert(relative(scratch.path(), &path), fs::read(&path)?);
     }
     Ok(made)
-}
-
-/// A temporary directory, removed on drop.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new() -> Result<Self> {
-        let path = std::env::temp_dir().join(format!("tidegate-codegen-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&path);
-        fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
 }

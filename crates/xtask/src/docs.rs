@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 
 use crate::layers::{Crate, PURE, Rules};
-use crate::workspace::{is_rust, manifest, manifests, walk};
+use crate::workspace::{MEMBERS, manifest, manifests, rust_sources};
 use crate::{api_reference, properties};
 
 const API: &str = "docs/reference/api.md";
@@ -51,12 +51,7 @@ pub fn differences(root: &Path) -> Result<Vec<String>> {
 /// A file cannot be read.
 pub fn dangling(root: &Path) -> Result<Vec<String>> {
     let page = fs::read_to_string(root.join(ARCHITECTURE)).with_context(|| format!("cannot read {ARCHITECTURE}"))?;
-    let mut sources = String::new();
-    for folder in ["crates", "tests", "jepsen", "bench"] {
-        for path in walk(&root.join(folder), is_rust)? {
-            sources.push_str(&fs::read_to_string(&path)?);
-        }
-    }
+    let sources: String = rust_sources(root, &MEMBERS)?.into_iter().map(|(_, text)| text).collect();
     let is_name = |word: &&str| {
         word.split('_').count() >= 3 && word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
     };

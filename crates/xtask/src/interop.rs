@@ -12,6 +12,7 @@ use std::time::Instant;
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::verify::cargo;
+use crate::workspace::read;
 
 /// Isolates a suite: it reaches loopback only, and its processes end with it.
 const NAMESPACES: [&str; 6] = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
@@ -25,8 +26,7 @@ pub fn run(root: &Path, names: &[String], binary: Option<PathBuf>) -> Result<()>
     let suites = select(&folder, names)?;
     let mut requirements = String::new();
     for suite in suites.iter().map(|name| folder.join(name)).chain([folder.clone()]) {
-        let file = suite.join("requires");
-        requirements += &fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
+        requirements += &read(&suite.join("requires"))?;
         requirements.push('\n');
     }
     check_requirements(&requirements, is_on_path)?;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use serde::Deserialize;
 use toml::{Table, Value};
 
 use crate::workspace::{manifest, manifests};
@@ -41,6 +42,8 @@ pub fn violations(root: &Path) -> Result<Vec<String>> {
 }
 
 /// The tables of the root manifest.
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub struct Rules {
     /// Floor by crate.
     pub floors: BTreeMap<String, i64>,
@@ -68,18 +71,8 @@ impl Rules {
             .get("workspace")
             .and_then(|workspace| workspace.get("metadata"))
             .context("the root manifest has no [workspace.metadata]")?;
-        let table = |name: &str| metadata.get(name).and_then(Value::as_table).cloned().unwrap_or_default();
-        let floors = table("floors").into_iter().filter_map(|(name, floor)| Some((name, floor.as_integer()?))).collect();
-        Ok(Self { floors, within: lists(table("within")), owners: lists(table("owners")) })
+        metadata.clone().try_into().context("[workspace.metadata] is malformed")
     }
-}
-
-fn lists(table: Table) -> BTreeMap<String, Vec<String>> {
-    let texts = |value: Value| match value {
-        Value::Array(items) => items.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        _ => Vec::new(),
-    };
-    table.into_iter().map(|(name, value)| (name, texts(value))).collect()
 }
 
 impl Crate {

@@ -36,14 +36,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Task {
     /// Run all linters and tests; modifies no file
-    Verify {
-        /// Skip the tests
-        #[arg(long)]
-        no_tests: bool,
-        /// Run only the checks that compile nothing
-        #[arg(long, conflicts_with = "no_tests")]
-        fast: bool,
-    },
+    Verify(verify::Extent),
     /// Regenerate code and docs, apply clippy's fixes, and format
     Fix,
     /// Generate crates/proto/src/gen from proto
@@ -66,18 +59,8 @@ enum Task {
     },
     /// Run the deterministic simulation for many seeds, one process per seed
     Sim {
-        /// Number of seeds
-        #[arg(long, default_value_t = 200)]
-        seeds: u64,
-        /// First seed
-        #[arg(long, default_value_t = 1)]
-        first: u64,
-        /// Number of parallel processes
-        #[arg(long, default_value_t = 2)]
-        jobs: usize,
-        /// Run every Nth seed twice to verify determinism
-        #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
-        twice_every: u64,
+        #[command(flatten)]
+        sweep: sim::Sweep,
         /// Build the simulation with optimisations
         #[arg(long)]
         release: bool,
@@ -100,14 +83,7 @@ fn main() -> ExitCode {
 fn run(task: Task) -> Result<()> {
     let root = workspace::root();
     match task {
-        Task::Verify { no_tests, fast } => {
-            let extent = match (fast, no_tests) {
-                (true, _) => verify::Extent::Fast,
-                (false, true) => verify::Extent::NoTests,
-                (false, false) => verify::Extent::Full,
-            };
-            verify::run(&root, extent)
-        }
+        Task::Verify(extent) => verify::run(&root, extent),
         Task::Fix => fix::run(&root),
         Task::Codegen => {
             let changed = codegen::write(&root)?;
@@ -117,9 +93,9 @@ fn run(task: Task) -> Result<()> {
         Task::Dist { binaries } => dist::run(&root, binaries),
         Task::Docs => docs::write(&root),
         Task::Interop { suites, binary } => interop::run(&root, &suites, binary),
-        Task::Sim { seeds, first, jobs, twice_every, release, binary } => {
+        Task::Sim { sweep, release, binary } => {
             let binary = binary.map_or_else(|| sim::build(&root, release), Ok)?;
-            sim::run(&binary, sim::Sweep { first, seeds, jobs, twice_every })
+            sim::run(&binary, sweep)
         }
     }
 }

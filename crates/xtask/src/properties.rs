@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
 use crate::laws::LAWS;
-use crate::workspace::{is_rust, walk};
+use crate::workspace::{MEMBERS, rust_sources};
 
 /// A test: its file, relative to the root, and its name.
 type TestRef = (String, String);
@@ -45,13 +44,9 @@ pub fn page(root: &Path) -> Result<String> {
 /// The workspace's tests by the property that they cover.
 fn coverage(root: &Path) -> Result<BTreeMap<String, Vec<TestRef>>> {
     let mut coverage: BTreeMap<String, Vec<TestRef>> = BTreeMap::new();
-    for folder in ["crates", "tests", "jepsen", "bench"] {
-        for path in walk(&root.join(folder), is_rust)? {
-            let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-            let file = path.strip_prefix(root).unwrap_or(&path).to_string_lossy().replace('\\', "/");
-            for (id, name) in cited(&text) {
-                coverage.entry(id).or_default().push((file.clone(), name));
-            }
+    for (file, text) in rust_sources(root, &MEMBERS)? {
+        for (id, name) in cited(&text) {
+            coverage.entry(id).or_default().push((file.clone(), name));
         }
     }
     Ok(coverage)

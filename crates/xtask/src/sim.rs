@@ -10,7 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use serde::Deserialize;
 use serde_json::Value;
 
 /// At most one in this many seeds may be inconclusive.
@@ -23,20 +25,24 @@ const POLL: Duration = Duration::from_millis(20);
 const STDERR_LINES_MAX: usize = 40;
 
 /// What to sweep.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Args)]
 pub struct Sweep {
-    /// First seed.
-    pub first: u64,
-    /// Number of seeds.
-    pub seeds: u64,
-    /// Processes at a time.
-    pub jobs: usize,
-    /// Every Nth seed runs twice, to verify determinism.
-    pub twice_every: u64,
+    /// Number of seeds
+    #[arg(long, default_value_t = 200)]
+    seeds: u64,
+    /// First seed
+    #[arg(long, default_value_t = 1)]
+    first: u64,
+    /// Number of parallel processes
+    #[arg(long, default_value_t = 2)]
+    jobs: usize,
+    /// Run every Nth seed twice to verify determinism
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
+    twice_every: u64,
 }
 
 /// The result of one run.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 struct Report {
     simulated_s: f64,
     crashes: u64,
@@ -51,14 +57,9 @@ struct Report {
 
 #[derive(Default)]
 struct Totals {
-    passed: u64,
+    passed: Vec<Report>,
     inconclusive: Vec<u64>,
-    failed: Vec<(u64, String)>,
-    simulated_s: f64,
-    crashes: u64,
-    power_losses: u64,
-    partitions: u64,
-    writes: u64,
+    failed: Vec<u64>,
 }
 
 /// Runs the sweep with this executable and prints its totals.
@@ -81,7 +82,7 @@ pub fn run(binary: &Path, sweep: Sweep) -> Result<()> {
                         return;
                     }
                     let seed = sweep.first + number;
-                    let result = run_seed(binary, seed, number.is_multiple_of(sweep.twice_every.max(1)));
+                    let result = run_seed(binary, seed, number.is_multiple_of(sweep.twice_every));
                     totals.lock().expect("no thread panics with the lock").add(seed, result, &bar);
                     bar.inc(1);
                 }
@@ -96,32 +97,27 @@ impl Totals {
     fn add(&mut self, seed: u64, result: Result<Report, String>, bar: &ProgressBar) {
         match result {
             Ok(report) if report.inconclusive.is_some() => self.inconclusive.push(seed),
-            Ok(report) => {
-                self.passed += 1;
-                self.simulated_s += report.simulated_s;
-                self.crashes += report.crashes;
-                self.power_losses += report.power_losses;
-                self.partitions += report.partitions;
-                self.writes += report.writes;
-            }
+            Ok(report) => self.passed.push(report),
             Err(reason) => {
                 bar.suspend(|| eprintln!("seed {seed} FAILED: {reason}"));
-                self.failed.push((seed, reason));
+                self.failed.push(seed);
                 bar.set_message(format!("({} failed)", self.failed.len()));
             }
         }
     }
 
     fn print(&self, sweep: Sweep, took: Duration) -> Result<()> {
+        let total = |count: fn(&Report) -> u64| self.passed.iter().map(count).sum::<u64>().to_string();
+        let simulated_s = self.passed.iter().fold(0.0, |sum, report| sum + report.simulated_s);
         let rows = [
             ("seeds", format!("{} ({} to {})", sweep.seeds, sweep.first, sweep.first + sweep.seeds.saturating_sub(1))),
-            ("passed", self.passed.to_string()),
+            ("passed", self.passed.len().to_string()),
             ("inconclusive", self.inconclusive.len().to_string()),
-            ("simulated hours", format!("{:.2} (each seed counted once)", self.simulated_s / 3600.0)),
-            ("crashes", self.crashes.to_string()),
-            ("power losses", self.power_losses.to_string()),
-            ("partitions", self.partitions.to_string()),
-            ("acknowledged writes", self.writes.to_string()),
+            ("simulated hours", format!("{:.2} (each seed counted once)", simulated_s / 3600.0)),
+            ("crashes", total(|report| report.crashes)),
+            ("power losses", total(|report| report.power_losses)),
+            ("partitions", total(|report| report.partitions)),
+            ("acknowledged writes", total(|report| report.writes)),
             ("took", format!("{:.0} s", took.as_secs_f64())),
         ];
         rows.iter().for_each(|(name, value)| println!("{name:<20} {value}"));
@@ -130,7 +126,7 @@ impl Totals {
             ensure!(are_few, "too many inconclusive seeds: {:?}", self.inconclusive);
             return Ok(());
         }
-        let seeds: Vec<_> = self.failed.iter().map(|(seed, _)| seed.to_string()).collect();
+        let seeds: Vec<_> = self.failed.iter().map(u64::to_string).collect();
         bail!(
             "{} seeds failed: {}\nreplay one with a full trace: cargo run --release -p tidegate-tests --bin sim -- --verbose --seed {}",
             seeds.len(),
@@ -185,10 +181,10 @@ fn run_once(binary: &Path, seed: u64) -> Result<Report, String> {
         .spawn()
         .map_err(|error| format!("cannot start {}: {error}", binary.display()))?;
     // Both pipes are drained while the child runs, or it would stop at a full one.
-    let stdout = drain(child.stdout.take());
-    let stderr = drain(child.stderr.take());
+    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+    let (stdout, stderr) = (std::thread::spawn(|| drain(stdout)), std::thread::spawn(|| drain(stderr)));
     let outcome = wait(&mut child);
-    let (stdout, stderr) = (join(stdout), join(stderr));
+    let [stdout, stderr] = [stdout, stderr].map(|thread| thread.join().unwrap_or_default());
     let report = stdout.lines().rev().find_map(parse);
     match (outcome, report) {
         (Ok(true), Some(report)) => Ok(report),
@@ -198,19 +194,10 @@ fn run_once(binary: &Path, seed: u64) -> Result<Report, String> {
     }
 }
 
-type Drained = Option<std::thread::JoinHandle<String>>;
-
-fn drain(pipe: Option<impl std::io::Read + Send + 'static>) -> Drained {
-    let mut pipe = pipe?;
-    Some(std::thread::spawn(move || {
-        let mut bytes = Vec::new();
-        let _ = pipe.read_to_end(&mut bytes);
-        String::from_utf8_lossy(&bytes).into_owned()
-    }))
-}
-
-fn join(drained: Drained) -> String {
-    drained.and_then(|thread| thread.join().ok()).unwrap_or_default()
+fn drain(pipe: Option<impl std::io::Read>) -> String {
+    let mut bytes = Vec::new();
+    let _ = pipe.map(|mut pipe| pipe.read_to_end(&mut bytes));
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Whether the child exited successfully. Kills it on timeout.
@@ -231,22 +218,7 @@ fn wait(child: &mut Child) -> Result<bool, String> {
 }
 
 fn parse(line: &str) -> Option<Report> {
-    let value: Value = serde_json::from_str(line).ok()?;
-    let number = |name: &str| value[name].as_u64();
-    let text = |name: &str| value[name].as_str().map(str::to_owned);
-    Some(Report {
-        simulated_s: value["simulated_s"].as_f64()?,
-        crashes: number("crashes")?,
-        power_losses: number("power_losses")?,
-        partitions: number("partitions")?,
-        writes: number("writes")?,
-        trace_hash: match &value["trace_hash"] {
-            Value::String(hash) => hash.clone(),
-            hash => hash.as_u64()?.to_string(),
-        },
-        error: text("error"),
-        inconclusive: text("inconclusive"),
-    })
+    serde_json::from_str(line).ok()
 }
 
 fn tail(text: &str) -> String {

@@ -3,13 +3,12 @@
 //! The lints scan formatted source line by line. To allow direct I/O, give the reason in a comment that starts with `past the
 //! seam:`, on that line or just above it.
 
-use std::fs;
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
 use crate::layers::PURE;
-use crate::workspace::{is_rust, relative, walk};
+use crate::workspace::{MEMBERS, read, relative, rust_sources, walk};
 
 /// A longer file gets a notice; one longer than [`FILE_LINES_MAX`] is an error.
 const FILE_LINES_GOOD: usize = 600;
@@ -34,11 +33,10 @@ pub struct Findings {
 /// A file that cannot be read.
 pub fn lint(root: &Path) -> Result<Findings> {
     let mut findings = Findings::default();
-    for folder in ["crates", "tests", "jepsen", "bench", "fuzz"] {
-        for path in walk(&root.join(folder), is_rust)? {
-            let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-            findings.add(lint_file(&relative(root, &path), &text));
-        }
+    for (path, text) in rust_sources(root, &[&MEMBERS[..], &["fuzz"]].concat())? {
+        let Findings { errors, notices } = lint_file(&path, &text);
+        findings.errors.extend(errors);
+        findings.notices.extend(notices);
     }
     findings.errors.extend(machine_paths(root)?);
     Ok(findings)
@@ -53,21 +51,13 @@ fn machine_paths(root: &Path) -> Result<Vec<String>> {
     };
     let mut found = Vec::new();
     for path in walk(root, is_text)? {
-        let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        for (i, line) in text.lines().enumerate() {
+        for (i, line) in read(&path)?.lines().enumerate() {
             if MACHINE.iter().any(|(head, tail)| line.contains(&format!("{head}{tail}"))) {
                 found.push(format!("{}:{}: contains a machine-specific path", relative(root, &path), i + 1));
             }
         }
     }
     Ok(found)
-}
-
-impl Findings {
-    fn add(&mut self, other: Self) {
-        self.errors.extend(other.errors);
-        self.notices.extend(other.notices);
-    }
 }
 
 /// Lints one Rust file; `path` is relative to the root.

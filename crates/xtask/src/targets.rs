@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::Result;
 use toml::{Table, Value};
 
-use crate::workspace::{is_rust, manifests, relative, walk};
+use crate::workspace::{manifests, relative, rust_sources};
 
 /// Names every file whose tests are not run.
 ///
@@ -17,9 +17,9 @@ pub fn violations(root: &Path) -> Result<Vec<String>> {
     let mut found = Vec::new();
     for (dir, manifest) in manifests(root)? {
         let main = fs::read_to_string(dir.join("tests/main.rs")).unwrap_or_default();
-        for path in walk(&dir, is_rust)? {
-            let problem = omission(&manifest, &main, &relative(&dir, &path), &fs::read_to_string(&path)?);
-            found.extend(problem.map(|problem| format!("{}: {problem}", relative(root, &path))));
+        for (file, text) in rust_sources(&dir, &[""])? {
+            let problem = omission(&manifest, &main, &file, &text);
+            found.extend(problem.map(|problem| format!("{}/{file}: {problem}", relative(root, &dir))));
         }
     }
     Ok(found)

@@ -7,18 +7,19 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail};
+use clap::Args;
 
 use crate::{codegen, cycles, docs, layers, sources, targets};
 
 /// How much is checked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Extent {
-    /// Only the checks that compile nothing. Takes seconds.
-    Fast,
-    /// Everything but the tests.
-    NoTests,
-    /// Everything.
-    Full,
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Extent {
+    /// Skip the tests
+    #[arg(long)]
+    no_tests: bool,
+    /// Run only the checks that compile nothing
+    #[arg(long, conflicts_with = "no_tests")]
+    fast: bool,
 }
 
 const CLIPPY: [&str; 8] = ["clippy", "--workspace", "--all-targets", "--locked", "--quiet", "--", "-D", "warnings"];
@@ -46,11 +47,11 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
         ("named tests", |root| none("docs", docs::dangling(root)?)),
         ("format", |root| cargo(root, &["fmt", "--all", "--check"], &[])),
     ];
-    if extent >= Extent::NoTests {
+    if !extent.fast {
         steps.push(("clippy", |root| cargo(root, &CLIPPY, &[])));
         steps.push(("docs", rustdoc));
     }
-    if extent >= Extent::Full {
+    if !extent.fast && !extent.no_tests {
         steps.push(("tests", |root| cargo(root, &["test", "--workspace", "--locked"], &[])));
     }
     let mut failed = Vec::new();

@@ -9,6 +9,9 @@ use toml::Table;
 /// Folders without sources.
 const SKIPPED: [&str; 4] = ["target", ".git", ".tidegate-dev", "node_modules"];
 
+/// Folders with the packages of the workspace.
+pub const MEMBERS: [&str; 4] = ["crates", "tests", "jepsen", "bench"];
+
 /// The root of the checkout that this program was built from.
 #[must_use]
 pub fn root() -> PathBuf {
@@ -44,13 +47,27 @@ pub fn walk(dir: &Path, keep: impl Fn(&Path) -> bool) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
+/// The path relative to `root` and the text of every Rust file in `folders`.
+///
+/// # Errors
+/// A file cannot be read.
+pub fn rust_sources(root: &Path, folders: &[&str]) -> Result<Vec<(String, String)>> {
+    let mut found = Vec::new();
+    for folder in folders {
+        for path in walk(&root.join(folder), |path| path.extension().is_some_and(|it| it == "rs"))? {
+            found.push((relative(root, &path), read(&path)?));
+        }
+    }
+    Ok(found)
+}
+
 /// The directory and manifest of every package.
 ///
 /// # Errors
 /// A manifest cannot be read.
 pub fn manifests(root: &Path) -> Result<Vec<(PathBuf, Table)>> {
     let mut found = Vec::new();
-    for folder in ["crates", "tests", "jepsen", "bench"] {
+    for folder in MEMBERS {
         for path in walk(&root.join(folder), |path| path.ends_with("Cargo.toml"))? {
             let dir = path.parent().expect("a file has a directory");
             // A package with its own workspace is not a member.
@@ -66,14 +83,12 @@ pub fn manifests(root: &Path) -> Result<Vec<(PathBuf, Table)>> {
 /// It cannot be read.
 pub fn manifest(dir: &Path) -> Result<Table> {
     let path = dir.join("Cargo.toml");
-    let context = || format!("cannot read {}", path.display());
-    fs::read_to_string(&path).with_context(context)?.parse().with_context(context)
+    read(&path)?.parse().with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// Whether `path` is a Rust source file.
-#[must_use]
-pub fn is_rust(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "rs")
+/// Reads a text file; an error names it.
+pub fn read(path: &Path) -> Result<String> {
+    fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
 /// `path` relative to `base`, with `/` as the separator.

@@ -40,7 +40,7 @@ pub use net::{Accepted, Io, Listener, Network, PeerIdentity, TcpNetwork};
 pub use random::{OsRandom, Random, SeededRandom};
 pub use rate_limit::RateLimit;
 pub use runtime_thread::RuntimeThread;
-pub use spawn::{RuntimeSpawner, Spawner, TokioSpawner};
+pub use spawn::{RuntimeSpawner, Spawner, TokioSpawner, unless_stopped};
 pub use tls::{ClientCertificates, ConnectTls, KeyPair, ListenTls, TlsError, TlsNetwork};
 pub use vfs::{OpenMode, StdVfs, Vfs, VfsFile};
 

@@ -7,12 +7,21 @@ use std::pin::Pin;
 
 use futures_util::FutureExt as _;
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::blocking_threads;
 
 /// A boxed task.
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
+
+/// Awaits `work`, or cancels it and returns `None` once `stop` is true or its sender is dropped. `stop` is checked first.
+pub async fn unless_stopped<F: Future>(stop: &mut watch::Receiver<bool>, work: F) -> Option<F::Output> {
+    tokio::select! {
+        biased;
+        _ = stop.wait_for(|is_stopping| *is_stopping) => None,
+        output = work => Some(output),
+    }
+}
 
 /// Starts tasks and blocking work.
 pub trait Spawner: Send + Sync + 'static {

@@ -22,8 +22,8 @@ pub(crate) struct ConnectionWorkers {
     threads: Vec<RuntimeThread>,
     /// The number of concurrent connections that stay on the accepting runtime.
     unpinned: usize,
-    /// Connections that are open, wherever they run.
-    open: Arc<AtomicUsize>,
+    /// Each open connection holds a clone, wherever it runs.
+    open: Arc<()>,
     next: AtomicUsize,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct ConnectionWorkers {
 #[derive(Debug, Default)]
 pub struct ConnectionWorker {
     thread: Option<RuntimeThread>,
-    open: Option<Arc<AtomicUsize>>,
+    _open: Arc<()>,
 }
 
 impl ConnectionWorkers {
@@ -44,8 +44,8 @@ impl ConnectionWorkers {
 
     /// Assigns a worker, and registers the stream with its reactor.
     pub(crate) fn place(&self, stream: TcpStream) -> io::Result<(TcpStream, ConnectionWorker)> {
-        let before = self.open.fetch_add(1, Ordering::Relaxed);
-        let mut worker = ConnectionWorker { thread: None, open: Some(Arc::clone(&self.open)) };
+        let before = Arc::strong_count(&self.open) - 1;
+        let mut worker = ConnectionWorker { thread: None, _open: Arc::clone(&self.open) };
         if before < self.unpinned {
             return Ok((stream, worker));
         }
@@ -79,14 +79,6 @@ impl ConnectionWorker {
         match runtime {
             Some(runtime) => drop(runtime.spawn(log_panic(name, counted))),
             None => spawner.spawn(name, counted),
-        }
-    }
-}
-
-impl Drop for ConnectionWorker {
-    fn drop(&mut self) {
-        if let Some(open) = &self.open {
-            open.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }
@@ -146,11 +138,11 @@ mod tests {
         for _ in 0..=FEW {
             placed.push(workers.place(TcpStream::connect(address).await.unwrap()).unwrap());
         }
-        assert_eq!(workers.open.load(Ordering::Relaxed), FEW + 1);
+        assert_eq!(Arc::strong_count(&workers.open) - 1, FEW + 1);
         let (_, last) = placed.pop().unwrap();
         let runtime = last.thread.as_ref().unwrap().runtime().clone();
         placed.clear();
-        assert_eq!(workers.open.load(Ordering::Relaxed), 1);
+        assert_eq!(Arc::strong_count(&workers.open) - 1, 1);
         // The runtime outlives the listener, and drops its pending tasks when it ends.
         drop(workers);
         let (held, gone) = tokio::sync::oneshot::channel::<()>();
@@ -165,7 +157,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_setup_step_runs_on_the_worker_and_ends_with_its_caller() {
-        let worker = ConnectionWorker { thread: Some(RuntimeThread::start(THREAD).unwrap()), open: None };
+        let worker = ConnectionWorker { thread: Some(RuntimeThread::start(THREAD).unwrap()), _open: Arc::default() };
         let name = worker.run(async { std::thread::current().name().map(str::to_owned) }).await;
         assert_eq!(name.flatten().as_deref(), Some(THREAD));
         let (held, gone) = tokio::sync::oneshot::channel::<()>();
@@ -180,7 +172,7 @@ mod tests {
     #[tokio::test]
     async fn a_panic_on_a_worker_ends_only_its_task() {
         let thread = RuntimeThread::start(THREAD).unwrap();
-        let worker = || ConnectionWorker { thread: Some(thread.clone()), open: None };
+        let worker = || ConnectionWorker { thread: Some(thread.clone()), _open: Arc::default() };
         let (dropped, gone) = tokio::sync::oneshot::channel::<()>();
         let unlucky = async move {
             let _held = dropped;

@@ -8,12 +8,12 @@
 //! which reads the clocks. A stall in between overstates staleness, never understates it. Any doubt (no response yet, a clock
 //! step, a source of unknown age) yields `None` or a growing age. Nothing is persisted.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 
 use crate::clock::{BootTime, Clock};
 use crate::limits::{
@@ -77,7 +77,7 @@ struct Inner {
     generation: Mutex<u64>,
     attempts: watch::Sender<Attempt>,
     wanted: Notify,
-    waiters: AtomicUsize,
+    waiters: Semaphore,
     dropped: AtomicU64,
     #[cfg(feature = "testing")]
     breakage: Option<Breakage>,
@@ -113,7 +113,7 @@ impl Freshness {
             generation: Mutex::new(0),
             attempts: watch::Sender::new(Attempt::Succeeded),
             wanted: Notify::new(),
-            waiters: AtomicUsize::new(0),
+            waiters: Semaphore::new(FRESHNESS_WAITERS_MAX),
             dropped: AtomicU64::new(0),
             #[cfg(feature = "testing")]
             breakage: None,
@@ -180,7 +180,7 @@ impl Freshness {
             return Ok(proof);
         }
         let mut attempts = self.inner.attempts.subscribe();
-        let Some(_slot) = self.waiting_slot() else {
+        let Ok(_slot) = self.inner.waiters.try_acquire() else {
             return Err(self.stale(bound));
         };
         let fails_fast = match *attempts.borrow_and_update() {
@@ -322,12 +322,6 @@ impl Freshness {
         Stale { staleness: self.current_staleness(), bound }
     }
 
-    fn waiting_slot(&self) -> Option<WaitingSlot<'_>> {
-        let waiting = self.inner.waiters.fetch_add(1, Ordering::Relaxed);
-        let slot = WaitingSlot(&self.inner.waiters);
-        (waiting < FRESHNESS_WAITERS_MAX).then_some(slot)
-    }
-
     /// Drops this proof, unless it was superseded, and invalidates probes in flight.
     fn drop_proof(&self, proof: &Proof) {
         let mut generation = self.generation();
@@ -342,14 +336,6 @@ impl Freshness {
 
     fn generation(&self) -> MutexGuard<'_, u64> {
         self.inner.generation.lock().expect("no panic happens under this lock")
-    }
-}
-
-struct WaitingSlot<'a>(&'a AtomicUsize);
-
-impl Drop for WaitingSlot<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -64,14 +64,8 @@ impl RuntimeThread {
     /// # Panics
     /// If `work` does.
     pub async fn run<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
-        match self.runtime.spawn(work).await {
-            Ok(done) => done,
-            Err(failed) => match failed.try_into_panic() {
-                Ok(payload) => std::panic::resume_unwind(payload),
-                // The join handle is private, and `self` keeps the runtime alive.
-                Err(cancelled) => unreachable!("nobody cancels it: {cancelled}"),
-            },
-        }
+        // Only a panic fails the task: the join handle is private, and `self` keeps the runtime alive.
+        self.runtime.spawn(work).await.unwrap_or_else(|failed| std::panic::resume_unwind(failed.into_panic()))
     }
 }
 

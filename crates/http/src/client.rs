@@ -88,11 +88,7 @@ impl Client {
             || env("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from).or_else(|| system_ca_file(&*platform.vfs));
         let loaded = config.ca.clone().or_else(system).map(|authority| {
             let settings = ConnectTls { authority, identity: config.identity.clone(), protocols: vec!["http/1.1".to_owned()] };
-            let (vfs, clock) = (Arc::clone(&platform.vfs), Arc::clone(&platform.clock));
-            match config.known_time.clone() {
-                Some(known_time) => ClientTls::for_device(settings, vfs, clock, known_time),
-                None => ClientTls::load(settings, vfs, clock),
-            }
+            ClientTls::load(settings, Arc::clone(&platform.vfs), Arc::clone(&platform.clock), config.known_time.clone())
         });
         let tls = match loaded {
             Some(Err(error)) if config.ca.is_none() && config.identity.is_none() => {

@@ -136,8 +136,9 @@ impl TlsNetwork {
         listen: Option<ListenTls>,
         connect: Option<ConnectTls>,
     ) -> Result<Self, TlsError> {
-        let listen = listen.map(|settings| Reloaded::open(settings, Arc::clone(&vfs), Arc::clone(&clock)));
-        let connect = connect.map(|settings| Reloaded::open(settings, vfs, Arc::clone(&clock)));
+        let host = || host::Host { vfs: Arc::clone(&vfs), clock: Arc::clone(&clock), known_time: None };
+        let listen = listen.map(|settings| Reloaded::open(settings, host()));
+        let connect = connect.map(|settings| Reloaded::open(settings, host()));
         Ok(Self { inner, listen: listen.transpose()?.map(Arc::new), connect: connect.transpose()?.map(Arc::new), clock })
     }
 

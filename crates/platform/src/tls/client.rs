@@ -24,25 +24,17 @@ enum Source {
 }
 
 impl ClientTls {
-    /// Loads the files.
+    /// Loads the files. A device, whose clock may be behind or unset, passes its `known_time`.
     ///
     /// # Errors
     /// A file is unreadable or invalid.
-    pub fn load(settings: ConnectTls, vfs: Arc<dyn Vfs>, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
-        Ok(Self(Source::Files(Arc::new(Reloaded::open(settings, vfs, clock)?))))
-    }
-
-    /// Likewise for a device, whose clock may be behind or unset.
-    ///
-    /// # Errors
-    /// A file is unreadable or invalid.
-    pub fn for_device(
+    pub fn load(
         settings: ConnectTls,
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,
-        known_time: Arc<KnownTime>,
+        known_time: Option<Arc<KnownTime>>,
     ) -> Result<Self, TlsError> {
-        Ok(Self(Source::Files(Arc::new(Reloaded::open_on(settings, Host { vfs, clock, known_time: Some(known_time) })?))))
+        Ok(Self(Source::Files(Arc::new(Reloaded::open(settings, Host { vfs, clock, known_time })?))))
     }
 
     /// A configuration that trusts no server.

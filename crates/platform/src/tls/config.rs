@@ -17,7 +17,7 @@ use super::known_time::KnownTime;
 use super::validity::{self, ValidityError};
 use super::verifier::Verifier;
 use super::{ClientCertificates, ConnectTls, KeyPair, ListenTls};
-use crate::clock::{BootTime, Clock};
+use crate::clock::BootTime;
 use crate::limits::{TLS_FILE_BYTES_MAX, TLS_RELOAD_INTERVAL};
 use crate::vfs::Vfs;
 
@@ -46,11 +46,7 @@ struct Loaded<S> {
 }
 
 impl<S: FromFiles> Reloaded<S> {
-    pub(super) fn open(source: S, vfs: Arc<dyn Vfs>, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
-        Self::open_on(source, Host { vfs, clock, known_time: None })
-    }
-
-    pub(super) fn open_on(source: S, host: Host) -> Result<Self, TlsError> {
+    pub(super) fn open(source: S, host: Host) -> Result<Self, TlsError> {
         let contents = read_all(&*host.vfs, &source.files())?;
         let config = ArcSwap::from_pointee(source.build(&contents, &host)?);
         let loaded = Mutex::new(Loaded { source, at: host.clock.boot(), contents });

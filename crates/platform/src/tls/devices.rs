@@ -59,7 +59,7 @@ impl DeviceVerifier {
     /// # Errors
     /// A file is unreadable or invalid.
     pub fn load(cas: DeviceCas, vfs: Arc<dyn Vfs>, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
-        Ok(Self(Reloaded::open(cas, vfs, Arc::clone(&clock))?, clock))
+        Ok(Self(Reloaded::open(cas, Host { vfs, clock: Arc::clone(&clock), known_time: None })?, clock))
     }
 
     /// The holder of a chain in DER, leaf first; `None` if it is not trusted or has no common name. A CA in both files issues devices.

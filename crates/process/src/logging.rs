@@ -2,13 +2,11 @@
 
 use std::sync::OnceLock;
 
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::prelude::*;
+use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
 
-/// Replaces the active filter.
-type Replace = Box<dyn Fn(EnvFilter) + Send + Sync>;
-
-/// Set once logging has started. Global, like the subscriber.
-static REPLACE: OnceLock<Replace> = OnceLock::new();
+/// Replaces the active filter. Set once logging has started; global, like the subscriber.
+static FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 
 /// Form of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,34 +19,23 @@ pub enum LogFormat {
 
 /// Starts logging; later calls have no effect. Invalid filter directives are ignored.
 pub fn start(level: &str, format: LogFormat) {
-    let filter = EnvFilter::new(level);
+    let (filter, handle) = reload::Layer::new(EnvFilter::new(level));
     let is_terminal = std::io::IsTerminal::is_terminal(&std::io::stderr());
-    let builder = tracing_subscriber::fmt().with_ansi(is_terminal).with_writer(std::io::stderr);
     // A failed write (full disk) would be reported on stderr too, which panics.
-    let builder = builder.log_internal_errors(false);
-    /// A macro, because the type of the reload handle depends on the format.
-    macro_rules! start {
-        ($builder:expr) => {{
-            let builder = $builder.with_env_filter(filter).with_filter_reloading();
-            let handle = builder.reload_handle();
-            if builder.try_init().is_ok() {
-                // Fails only after the subscriber is dropped.
-                let replace = move |filter| {
-                    let _is_reloaded = handle.reload(filter).is_ok();
-                };
-                let _is_first = REPLACE.set(Box::new(replace)).is_ok();
-            }
-        }};
-    }
-    match format {
-        LogFormat::Text => start!(builder),
-        LogFormat::Json => start!(builder.json()),
+    let lines = fmt::layer().with_ansi(is_terminal).with_writer(std::io::stderr).log_internal_errors(false);
+    let lines = match format {
+        LogFormat::Text => lines.boxed(),
+        LogFormat::Json => lines.json().boxed(),
+    };
+    if tracing_subscriber::registry().with(filter).with(lines).try_init().is_ok() {
+        FILTER.get_or_init(|| handle);
     }
 }
 
 /// Changes the log filter, if logging has started.
 pub fn set_level(level: &str) {
-    if let Some(replace) = REPLACE.get() {
-        replace(EnvFilter::new(level));
+    if let Some(filter) = FILTER.get() {
+        // Fails only after the subscriber is dropped.
+        let _is_reloaded = filter.reload(EnvFilter::new(level)).is_ok();
     }
 }

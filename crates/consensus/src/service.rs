@@ -8,7 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{Config, SnapshotPolicy};
-use tidegate_platform::{Listener, Platform, RuntimeSpawner, Spawner as _, causes};
+use tidegate_platform::{Listener, Platform, RuntimeSpawner, Spawner as _, causes, unless_stopped};
 use tidegate_store as store;
 use tidegate_store::LogStore as _;
 use tokio::sync::{Semaphore, oneshot, watch};
@@ -183,11 +183,7 @@ impl Service {
 
     /// Waits for a fatal error. The store may be opened again only by a new process, or once all blocking work of this node has ended.
     pub async fn failed(&self) -> Fault {
-        let mut faults = self.health.faults();
-        match faults.wait_for(Option::is_some).await {
-            Ok(fault) => fault.clone().unwrap_or(Fault::Panicked),
-            Err(_) => Fault::Panicked,
-        }
+        self.health.failed().await
     }
 
     /// Stops: transfers leadership if this node leads, refuses new calls, ends all tasks. What was acknowledged is durable
@@ -317,7 +313,7 @@ impl Startup {
         let log_ended = self.drive_log::<Rt>(opened.writer, &health);
         let opening = Machine::open(application, files.clone(), Arc::clone(&counters)).await;
         let (machine, published) = opening.map_err(|error| self.store_error(&error))?;
-        let retired = machine.retired();
+        let retired = machine.retired.clone();
         let pending = Pending::new(Arc::clone(&self.platform.clock));
         let found =
             StartupLog::new(&opened.log.state(), opened.snapshots.latest().and_then(|meta| meta.last).map(|last| last.index));
@@ -429,36 +425,29 @@ impl Startup {
             counters: Arc::clone(&core.counters),
             faults: self.faults,
         };
+        let until_stopped = |name, task: BoxFuture<'static, ()>| {
+            let mut stop = core.health.stopping();
+            spawner.spawn(name, Box::pin(async move { unless_stopped(&mut stop, task).await.unwrap_or_default() }));
+        };
+        let snapshot_bytes = self.settings.retention.snapshot_bytes;
         spawner.spawn("peer-listener", Box::pin(serve));
         spawner.spawn("read-rounds", Box::pin(Arc::clone(&core.rounds).run(core.health.stopping())));
-        spawner.spawn("consensus-metrics", Box::pin(watchers::follow_metrics(Arc::clone(core))));
-        spawner.spawn("disk-watch", Box::pin(watchers::watch_disk(Arc::clone(core), pending)));
-        spawner.spawn(
-            "log-size-watch",
-            Box::pin(watchers::watch_log_size(Arc::clone(core), self.settings.retention.snapshot_bytes)),
-        );
-        spawner.spawn("majority-watch", Box::pin(watchers::watch_majority(Arc::clone(core))));
-        spawner.spawn("clock-watch", Box::pin(watchers::watch_clock(Arc::clone(core))));
-        spawner.spawn("commit-notes", Box::pin(persist_commits(Arc::clone(core))));
-        spawner.spawn("freshness-probe", Box::pin(recover_then_probe(Arc::clone(core), probe)));
+        until_stopped("consensus-metrics", Box::pin(watchers::follow_metrics(Arc::clone(core))));
+        until_stopped("disk-watch", Box::pin(watchers::watch_disk(Arc::clone(core), pending)));
+        until_stopped("log-size-watch", Box::pin(watchers::watch_log_size(Arc::clone(core), snapshot_bytes)));
+        until_stopped("majority-watch", Box::pin(watchers::watch_majority(Arc::clone(core))));
+        until_stopped("clock-watch", Box::pin(watchers::watch_clock(Arc::clone(core))));
+        until_stopped("commit-notes", Box::pin(persist_commits(Arc::clone(core))));
+        until_stopped("freshness-probe", Box::pin(recover_then_probe(Arc::clone(core), probe)));
     }
 }
 
 /// Persists the commit index soon after a publication, so that a node killed while idle knows at restart that it has all that it
 /// served. Appends persist it too, so this matters only for the last entry of a burst.
 async fn persist_commits<Rt: Runtime>(core: Arc<Core<Rt>>) {
-    let (mut stop, mut published) = (core.health.stopping(), core.published.clone());
-    loop {
-        let publication = async {
-            let is_open = published.changed().await.is_ok();
-            tokio::time::sleep(limits::COMMIT_PERSIST_DELAY).await;
-            is_open
-        };
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => return,
-            is_open = publication => if !is_open { return },
-        }
+    let mut published = core.published.clone();
+    while published.changed().await.is_ok() {
+        tokio::time::sleep(limits::COMMIT_PERSIST_DELAY).await;
         if let Some(log) = core.log.load().as_ref() {
             log.store().flush_queued();
         }
@@ -467,18 +456,9 @@ async fn persist_commits<Rt: Runtime>(core: Arc<Core<Rt>>) {
 
 /// Nothing is fresh before everything that was durable here is applied again.
 async fn recover_then_probe<Rt: Runtime>(core: Arc<Core<Rt>>, probe: Probe) {
-    let mut stop = core.health.stopping();
-    let stopping = core.health.stopping();
-    tokio::select! {
-        biased;
-        _ = stop.wait_for(|stop| *stop) => return,
-        recovered = core.raft.wait_for_recovery(None) => {
-            if recovered.is_err() {
-                return;
-            }
-        }
+    if core.raft.wait_for_recovery(None).await.is_ok() {
+        probe.run().await;
     }
-    probe.run(stopping).await;
 }
 
 /// Whether the chain contains a corruption fault. `io::Error::source` skips the wrapped error, so that is checked separately.

@@ -37,8 +37,8 @@ pub(crate) struct Probe {
 }
 
 impl Probe {
-    /// Probes until `stop` becomes true.
-    pub(crate) async fn run(mut self, mut stop: watch::Receiver<bool>) {
+    /// Probes until the future is dropped.
+    pub(crate) async fn run(mut self) {
         // Nothing is served before the first proof.
         self.freshness.request_probe();
         // Only the sabotaged build carries a request over to the next attempt.
@@ -47,16 +47,10 @@ impl Probe {
         loop {
             tokio::select! {
                 biased;
-                _ = stop.wait_for(|stop| *stop) => return,
                 () = self.freshness.probe_requested() => {}
                 () = tokio::time::sleep(self.interval) => {}
             }
-            let is_proven = tokio::select! {
-                biased;
-                _ = stop.wait_for(|stop| *stop) => return,
-                is_proven = self.attempt(&mut late) => is_proven,
-            };
-            if is_proven {
+            if self.attempt(&mut late).await {
                 self.counters.probes_ok.increment();
                 self.freshness.probe_succeeded();
             } else {

@@ -113,7 +113,8 @@ impl Bench {
             counters: Arc::new(LiveCounters::default()),
             faults,
         };
-        tokio::spawn(probe.run(stop.subscribe()));
+        let mut stopping = stop.subscribe();
+        tokio::spawn(async move { tidegate_platform::unless_stopped(&mut stopping, probe.run()).await });
         Self { clock, leader, freshness, published, stop }
     }
 

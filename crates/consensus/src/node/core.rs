@@ -489,7 +489,7 @@ impl<Rt: Runtime> Port for Shared<Rt> {
     }
 
     fn leadership(&self) -> watch::Receiver<Leadership> {
-        self.0.health.leadership()
+        self.0.health.leadership.subscribe()
     }
 
     fn set_unready(&self, unready: Option<String>) {

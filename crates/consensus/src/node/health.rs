@@ -26,8 +26,10 @@ impl Health {
         });
     }
 
-    pub(crate) fn faults(&self) -> watch::Receiver<Option<Fault>> {
-        self.fault.subscribe()
+    /// Waits for the first fault.
+    pub(crate) async fn failed(&self) -> Fault {
+        let mut faults = self.fault.subscribe();
+        faults.wait_for(Option::is_some).await.ok().and_then(|fault| fault.clone()).unwrap_or(Fault::Panicked)
     }
 
     /// Signals all tasks to stop.
@@ -41,9 +43,5 @@ impl Health {
 
     pub(crate) fn is_stopped(&self) -> bool {
         *self.stop.borrow() || self.fault.borrow().is_some()
-    }
-
-    pub(crate) fn leadership(&self) -> watch::Receiver<Leadership> {
-        self.leadership.subscribe()
     }
 }

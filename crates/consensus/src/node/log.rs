@@ -9,7 +9,7 @@ use std::ops::{Bound, Range, RangeBounds};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt as _, stream};
 use openraft::base::BoxStream;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, RaftLogReader};
@@ -161,21 +161,15 @@ impl RaftLog {
 
 /// Streams `range` in batches, to bound memory.
 fn batches(log: RaftLog, range: Range<u64>) -> impl Stream<Item = io::Result<Entry>> + Send {
-    let ranges = stream::unfold((log, range), |(log, range)| async move {
+    let batches = stream::try_unfold((log, range), |(log, range)| async move {
         if range.is_empty() {
-            return None;
+            return io::Result::Ok(None);
         }
-        let batch = log.read(range.clone());
-        let next = match &batch {
-            Ok(entries) => entries.last().map_or(range.end, |entry| entry.log_id.index + 1),
-            Err(_) => range.end,
-        };
-        Some((batch, (log, next..range.end)))
+        let entries = log.read(range.clone())?;
+        let next = entries.last().map_or(range.end, |entry| entry.log_id.index + 1);
+        Ok(Some((stream::iter(entries).map(io::Result::Ok), (log, next..range.end))))
     });
-    ranges.flat_map(|batch| match batch {
-        Ok(entries) => stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
-        Err(error) => stream::iter(vec![Err(error)]),
-    })
+    batches.try_flatten()
 }
 
 impl<Rt: Runtime> RaftLogReader<Types<Rt>> for RaftLog {
@@ -183,8 +177,7 @@ impl<Rt: Runtime> RaftLogReader<Types<Rt>> for RaftLog {
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let entries: Vec<io::Result<Entry>> = batches(self.clone(), start_of(&range)..end_of(&range)).collect().await;
-        entries.into_iter().collect()
+        batches(self.clone(), start_of(&range)..end_of(&range)).try_collect().await
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {

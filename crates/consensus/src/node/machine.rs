@@ -26,7 +26,8 @@ pub(crate) struct Machine {
     application: Mutex<Option<Box<dyn Application>>>,
     applied: Option<LogId>,
     membership: StoredMembership,
-    retired: Retired,
+    /// Ids that must not be reused.
+    pub(crate) retired: Retired,
     files: SnapshotFiles,
     published: watch::Sender<Option<u64>>,
     counters: Arc<LiveCounters>,
@@ -84,11 +85,6 @@ impl Machine {
             machine.replace(&meta, data).await?;
         }
         Ok((machine, receiver))
-    }
-
-    /// Ids that must not be reused.
-    pub(crate) fn retired(&self) -> Retired {
-        self.retired.clone()
     }
 
     fn application(&mut self) -> &mut dyn Application {

@@ -2,13 +2,14 @@
 //!
 //! One round runs at a time; requests that arrive meanwhile share the next one.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::LinearizerOption;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
-use tokio::sync::{Notify, oneshot, watch};
+use tidegate_platform::unless_stopped;
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
 use super::live_counters::LiveCounters;
 use super::machine::Machine;
@@ -33,20 +34,15 @@ pub(crate) struct Rounds<Rt: Runtime> {
     raft: Raft<Rt, Machine>,
     counters: Arc<LiveCounters>,
     faults: Faults,
-    queue: Mutex<Queue>,
-    /// Notified for each request.
-    requested: Notify,
-}
-
-#[derive(Default)]
-struct Queue {
-    waiting: Vec<oneshot::Sender<Confirmation>>,
-    is_closed: bool,
+    requests: mpsc::Sender<oneshot::Sender<Confirmation>>,
+    /// Locked once, by [`Self::run`].
+    queue: Mutex<mpsc::Receiver<oneshot::Sender<Confirmation>>>,
 }
 
 impl<Rt: Runtime> Rounds<Rt> {
     pub(crate) fn new(raft: Raft<Rt, Machine>, counters: Arc<LiveCounters>, faults: Faults) -> Self {
-        Self { raft, counters, faults, queue: Mutex::default(), requested: Notify::new() }
+        let (requests, queue) = mpsc::channel(READS_IN_FLIGHT_MAX);
+        Self { raft, counters, faults, requests, queue: Mutex::new(queue) }
     }
 
     /// Requests a read index; the round starts after this call.
@@ -55,57 +51,35 @@ impl<Rt: Runtime> Rounds<Rt> {
             return self.confirm_locally();
         }
         let (sender, response) = oneshot::channel();
-        if !self.enqueue(sender) {
+        if self.requests.try_send(sender).is_err() {
             return Confirmation::NotConfirmed;
         }
         response.await.unwrap_or(Confirmation::NotConfirmed)
     }
 
-    fn enqueue(&self, sender: oneshot::Sender<Confirmation>) -> bool {
-        let mut queue = self.queue.lock().expect("no panic happens under this lock");
-        if queue.is_closed || queue.waiting.len() >= READS_IN_FLIGHT_MAX {
-            return false;
-        }
-        queue.waiting.push(sender);
-        drop(queue);
-        self.requested.notify_one();
-        true
-    }
-
     /// Serves requests until `stop` becomes true. Runs on the consensus runtime, so that a round needs no further thread
     /// switches.
     pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => {}
-            () = self.serve() => {}
-        }
-        let mut queue = self.queue.lock().expect("no panic happens under this lock");
+        let mut queue = self.queue.lock().await;
+        unless_stopped(&mut stop, self.serve(&mut queue)).await;
         // Dropping the senders fails all waiters.
-        *queue = Queue { waiting: Vec::new(), is_closed: true };
+        queue.close();
+        while queue.recv().await.is_some() {}
     }
 
-    async fn serve(&self) {
-        loop {
-            let waiting = self.take_batch();
-            if waiting.is_empty() {
-                self.requested.notified().await;
-                continue;
-            }
+    async fn serve(&self, queue: &mut mpsc::Receiver<oneshot::Sender<Confirmation>>) {
+        let mut waiting = Vec::new();
+        while queue.recv_many(&mut waiting, READS_IN_FLIGHT_MAX).await > 0 {
             let confirmation = self.round().await;
             self.counters.read_rounds.increment();
             if matches!(confirmation, Confirmation::Confirmed { .. }) {
                 self.counters.reads_confirmed.add(waiting.len() as u64);
             }
-            for sender in waiting {
+            for sender in waiting.drain(..) {
                 // The caller may have timed out.
                 let _ = sender.send(confirmation);
             }
         }
-    }
-
-    fn take_batch(&self) -> Vec<oneshot::Sender<Confirmation>> {
-        std::mem::take(&mut self.queue.lock().expect("no panic happens under this lock").waiting)
     }
 
     async fn round(&self) -> Confirmation {

@@ -10,14 +10,15 @@ use tidegate_store::{SnapshotHeader, Snapshots};
 
 use super::blocking;
 use super::log::{id_from_store, id_to_store};
-use super::types::{CommittedLeaderId, Record, SnapshotMeta};
+use super::types::{CommittedLeaderId, SnapshotMeta};
 use crate::application::{Frozen, RecordSink};
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
 use crate::limits::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
 use crate::loading::Loading;
+use crate::status::Member;
 
 /// A snapshot with its description.
-pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Record, SnapshotData>;
+pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Member, SnapshotData>;
 
 /// A snapshot as openraft passes it around.
 pub(crate) enum SnapshotData {
@@ -126,21 +127,17 @@ impl SnapshotFiles {
 
     /// Verifies and durably stores a received snapshot. One from another directory, as openraft's test suite passes, is copied.
     pub(crate) async fn persist(&self, data: SnapshotData) -> io::Result<SnapshotData> {
-        match data {
-            SnapshotData::Stored { ref meta, .. } if self.snapshots.list().contains(meta) => Ok(data),
+        let snapshots = self.snapshots.clone();
+        let meta = match data {
+            SnapshotData::Stored { ref meta, .. } if snapshots.list().contains(meta) => return Ok(data),
             SnapshotData::Stored { snapshots: other, meta } => {
-                let snapshots = self.snapshots.clone();
-                let copied = self.blocking("copy-snapshot", move || copy(&other, &meta, &snapshots)).await?;
-                let meta = copied.map_err(io::Error::other)?;
-                Ok(SnapshotData::Stored { snapshots: self.snapshots.clone(), meta })
+                self.blocking("copy-snapshot", move || copy(&other, &meta, &snapshots)).await?.map_err(io::Error::other)?
             }
             SnapshotData::Received(incoming) => {
-                let snapshots = self.snapshots.clone();
-                let work = move || snapshots.install(incoming).map_err(io::Error::other);
-                let meta = self.blocking("keep-snapshot", work).await??;
-                Ok(SnapshotData::Stored { snapshots: self.snapshots.clone(), meta })
+                self.blocking("keep-snapshot", move || snapshots.install(incoming)).await?.map_err(io::Error::other)?
             }
-        }
+        };
+        Ok(SnapshotData::Stored { snapshots: self.snapshots.clone(), meta })
     }
 }
 

@@ -1,4 +1,5 @@
 //! Background monitors: openraft's metrics, the disk, the log's size, the quorum and the clock.
+//! They are dropped when the node stops.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,6 @@ use crate::status::Leadership;
 /// Tracks membership, leadership and fatal errors in openraft's metrics.
 pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let mut metrics = core.raft.metrics();
-    let mut stop = core.health.stopping();
     // Metrics change with every entry, but the membership stays the same `Arc` until it changes.
     let mut membership = None;
     loop {
@@ -51,24 +51,17 @@ pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
             // `fail` ignores this during shutdown.
             Err(Fatal::Stopped) => core.health.fail(Fault::Panicked),
         }
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => return,
-            changed = metrics.changed() => {
-                if changed.is_err() {
-                    core.health.fail(Fault::Panicked);
-                    return;
-                }
-            }
+        if metrics.changed().await.is_err() {
+            return core.health.fail(Fault::Panicked);
         }
     }
 }
 
 /// A slow disk causes a leadership transfer; a stalled one is fatal.
 pub(crate) async fn watch_disk<Rt: Runtime>(core: Arc<Core<Rt>>, pending: Pending) {
-    let mut stop = core.health.stopping();
     let mut last_check = pending.now();
-    while tick(&mut stop, Duration::from_millis(250)).await {
+    loop {
+        tokio::time::sleep(Duration::from_millis(250)).await;
         let now = pending.now();
         // Time during which the process was suspended is not a stall.
         if now.since(std::mem::replace(&mut last_check, now)) > SUSPEND_GAP_MIN {
@@ -94,8 +87,8 @@ pub(crate) async fn watch_disk<Rt: Runtime>(core: Arc<Core<Rt>>, pending: Pendin
 
 /// Compacts the log by bytes. openraft only counts entries, and one entry may have a megabyte.
 pub(crate) async fn watch_log_size<Rt: Runtime>(core: Arc<Core<Rt>>, snapshot_bytes: u64) {
-    let mut stop = core.health.stopping();
-    while tick(&mut stop, COMPACTION_INTERVAL).await {
+    loop {
+        tokio::time::sleep(COMPACTION_INTERVAL).await;
         let last_beyond = |upto: Option<u64>, bytes| core.log.load().as_ref()?.store().last_beyond(upto?, bytes);
         let bytes_max = core.snapshot_status().log_bytes_max(snapshot_bytes);
         let (applied, snapshot) = core.metrics(|m| (m.last_applied.map(|id| id.index), m.snapshot.map(|id| id.index)));
@@ -112,10 +105,10 @@ pub(crate) async fn watch_log_size<Rt: Runtime>(core: Arc<Core<Rt>>, snapshot_by
 /// Handles one-way partitions: a leader that can send but not receive suppresses elections with its heartbeats. It therefore
 /// tries to transfer leadership to each voter in turn.
 pub(crate) async fn watch_majority<Rt: Runtime>(core: Arc<Core<Rt>>) {
-    let mut stop = core.health.stopping();
     let mut alone_since: Option<tokio::time::Instant> = None;
     let mut attempts = 0_usize;
-    while tick(&mut stop, MAJORITY_WATCH_INTERVAL).await {
+    loop {
+        tokio::time::sleep(MAJORITY_WATCH_INTERVAL).await;
         if !core.is_leader() || core.has_quorum_contact() {
             (alone_since, attempts) = (None, 0);
             continue;
@@ -139,8 +132,8 @@ pub(crate) async fn watch_majority<Rt: Runtime>(core: Arc<Core<Rt>>) {
 /// Watches the wall clock: a leader that does not trust its own may not stamp entries, so it transfers leadership to a voter
 /// whose clock agrees with the cluster's.
 pub(crate) async fn watch_clock<Rt: Runtime>(core: Arc<Core<Rt>>) {
-    let mut stop = core.health.stopping();
-    while tick(&mut stop, CLOCK_WATCH_INTERVAL).await {
+    loop {
+        tokio::time::sleep(CLOCK_WATCH_INTERVAL).await;
         if core.is_leader()
             && let Some(ahead_ms) = core.clock_skew_ms()
             && let Some(successor) = core.successor_with_clock(ahead_ms)
@@ -150,9 +143,4 @@ pub(crate) async fn watch_clock<Rt: Runtime>(core: Arc<Core<Rt>>) {
             let _ = core.raft.trigger().transfer_leader(successor).await;
         }
     }
-}
-
-/// Sleeps for `interval`. Returns `false` if the node stops first.
-async fn tick(stop: &mut tokio::sync::watch::Receiver<bool>, interval: Duration) -> bool {
-    tokio::time::timeout(interval, stop.wait_for(|stop| *stop)).await.is_err()
 }

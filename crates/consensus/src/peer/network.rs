@@ -24,7 +24,7 @@ use super::peers::{Peer, Peers, malformed, unreachable};
 use super::{append, install};
 use crate::codec::{CodecError, log_id_in, log_id_out, vote_in, vote_out};
 use crate::node::snapshot::{Snapshot, SnapshotData};
-use crate::node::types::{Record, Types, Vote};
+use crate::node::types::{Types, Vote};
 use crate::runtime::Runtime;
 use crate::status::Member;
 
@@ -38,7 +38,6 @@ pub(crate) struct Factory {
 enum Purpose {
     Replication,
     Heartbeat,
-    Snapshot,
 }
 
 /// One client of openraft's.
@@ -58,16 +57,12 @@ impl Factory {
 impl<Rt: Runtime> RaftNetworkFactory<Types<Rt>> for Factory {
     type Network = PeerClient;
 
-    async fn new_client(&mut self, target: u64, node: &Record) -> PeerClient {
-        self.client(&node.member(target), Purpose::Replication)
+    async fn new_client(&mut self, _target: u64, node: &Member) -> PeerClient {
+        self.client(node, Purpose::Replication)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Record) -> PeerClient {
-        self.client(&node.member(target), Purpose::Heartbeat)
-    }
-
-    async fn new_snapshot_client(&mut self, target: u64, node: &Record) -> PeerClient {
-        self.client(&node.member(target), Purpose::Snapshot)
+    async fn new_heartbeat_client(&mut self, _target: u64, node: &Member) -> PeerClient {
+        self.client(node, Purpose::Heartbeat)
     }
 }
 
@@ -117,7 +112,7 @@ impl<Rt: Runtime> NetStreamAppend<Types<Rt>> for PeerClient {
                 Box::pin(append::stream(Arc::clone(&self.peer), self.route(), input, commit_signals))
             }
             // One request at a time, on a link without a queue.
-            Purpose::Heartbeat | Purpose::Snapshot => Box::pin(async move {
+            Purpose::Heartbeat => Box::pin(async move {
                 let limit = option.hard_ttl();
                 let until_refused = stream::unfold(Some((self, input)), move |state| async move {
                     let (this, mut input) = state?;

@@ -8,7 +8,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tidegate_platform::{Accepted, Listener, PeerIdentity, Spawner};
+use tidegate_platform::{Accepted, Listener, PeerIdentity, Spawner, unless_stopped};
 use tidegate_proto::peer::v1::peer_service_server::{PeerService, PeerServiceServer};
 use tokio::sync::{Semaphore, watch};
 use tower::Service as _;
@@ -34,11 +34,7 @@ pub(crate) async fn serve<S: PeerService>(
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
     let slots = Arc::new(Semaphore::new(PEER_CONNECTIONS_MAX));
     loop {
-        let accepted = tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => return Ok(()),
-            accepted = listener.accept() => accepted?,
-        };
+        let Some(accepted) = unless_stopped(&mut stop, listener.accept()).await.transpose()? else { return Ok(()) };
         let Ok(slot) = Arc::clone(&slots).try_acquire_owned() else {
             tracing::warn!(peer = %accepted.peer, max = PEER_CONNECTIONS_MAX, "too many peer connections, closing one");
             continue;
@@ -74,16 +70,8 @@ async fn serve_connection<S: PeerService>(
         .initial_stream_window_size(PEER_WINDOW_BYTES)
         .initial_connection_window_size(PEER_WINDOW_BYTES)
         .serve_connection(TokioIo::new(accepted.io), handler);
-    let mut connection = std::pin::pin!(connection);
-    let result = tokio::select! {
-        biased;
-        _ = stop.wait_for(|stop| *stop) => {
-            // Streams may never end, so they are not drained.
-            return;
-        }
-        result = connection.as_mut() => result,
-    };
-    if let Err(error) = result {
+    // Streams may never end, so they are not drained.
+    if let Some(Err(error)) = unless_stopped(&mut stop, connection).await {
         tracing::debug!(peer = %accepted.peer, %error, "peer connection ended");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tidegate_model::TrustTable;
 use tidegate_platform::freshness::ProbeStart;
-use tidegate_platform::{BootTime, Freshness, Platform};
+use tidegate_platform::{BootTime, Freshness, Platform, unless_stopped};
 use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::follow_response::Message;
 use tokio::sync::{mpsc, watch};
@@ -129,10 +129,8 @@ impl<S: Sink> Following<S> {
         loop {
             let mut ages = StreamAges { was_proven: false, lagging_since: None, changed_at };
             let (stay, open_timeout) = (backoff.stay(self.platform.random.u64()), backoff.open_timeout());
-            let ended = tokio::select! {
-                biased;
-                _ = stop.wait_for(|is_stopping| *is_stopping) => return,
-                ended = self.session(number, open_timeout, stay, &mut ages) => ended,
+            let Some(ended) = unless_stopped(&mut stop, self.session(number, open_timeout, stay, &mut ages)).await else {
+                return;
             };
             self.freshness.unreachable();
             changed_at = ages.changed_at;
@@ -145,10 +143,8 @@ impl<S: Sink> Following<S> {
             if !is_same {
                 number = (number + 1) % self.upstreams.count();
             }
-            tokio::select! {
-                biased;
-                _ = stop.wait_for(|is_stopping| *is_stopping) => return,
-                () = tokio::time::sleep(delay) => {}
+            if unless_stopped(&mut stop, tokio::time::sleep(delay)).await.is_none() {
+                return;
             }
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
 
 use http::{Request, Response};
-use tidegate_platform::{Accepted, Io, Listener, Spawner};
+use tidegate_platform::{Accepted, Io, Listener, Spawner, unless_stopped};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio_stream::StreamExt as _;
@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
-use tower::Layer;
+use tower::layer::layer_fn;
 use tower::util::BoxCloneSyncService;
 
 use crate::limits::{ADMIN_PING, ADMIN_STREAMS_MAX};
@@ -54,18 +54,6 @@ pub enum Protocols {
     GrpcAndHttp1,
 }
 
-/// Replaces tonic's routes, so that all callers share one server type.
-#[derive(Clone)]
-struct ReplaceRoutes(AdminCalls);
-
-impl Layer<Routes> for ReplaceRoutes {
-    type Service = AdminCalls;
-
-    fn layer(&self, _routes: Routes) -> AdminCalls {
-        self.0.clone()
-    }
-}
-
 /// Serves `calls` on `listener` until `stop` turns true and running calls have ended. Connections beyond the bound wait to be
 /// accepted.
 ///
@@ -84,7 +72,8 @@ pub async fn serve(
         .max_concurrent_streams(ADMIN_STREAMS_MAX)
         .http2_keepalive_interval(Some(ADMIN_PING))
         .http2_keepalive_timeout(Some(ADMIN_PING));
-    let router = server.layer(ReplaceRoutes(calls)).add_routes(Routes::default());
+    // The layer replaces tonic's routes, so that all callers share one server type.
+    let router = server.layer(layer_fn(move |_: Routes| calls.clone())).add_routes(Routes::default());
     let slots = Arc::new(Semaphore::new(connections_max));
     // Each connection holds a receiver, so `closed` resolves after the last one.
     let (all_closed, present) = watch::channel(());
@@ -93,11 +82,7 @@ pub async fn serve(
             let slot = Arc::clone(&slots).acquire_owned().await.expect("this semaphore is never closed");
             (slot, listener.accept().await)
         };
-        let (slot, accepted) = tokio::select! {
-            biased;
-            () = is_true(&mut stop) => break,
-            next = accepting => next,
-        };
+        let Some((slot, accepted)) = unless_stopped(&mut stop, accepting).await else { break };
         let Accepted { io, worker, .. } = accepted?;
         let (over, is_over) = oneshot::channel::<Infallible>();
         let io = Ok::<_, std::io::Error>(AdminIo { io, _slot: slot, _over: over });

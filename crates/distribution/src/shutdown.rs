@@ -6,7 +6,7 @@ use std::task::{Context as TaskContext, Poll};
 
 use bytes::Bytes;
 use http::{HeaderMap, Request, Response};
-use http_body::{Frame, SizeHint};
+use http_body::Frame;
 use tokio::sync::watch;
 use tonic::Status;
 use tonic::body::Body;
@@ -102,10 +102,6 @@ impl http_body::Body for InterruptibleBody {
 
     fn is_end_stream(&self) -> bool {
         self.closed.is_none() || self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::default()
     }
 }
 

@@ -10,7 +10,7 @@ use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{CupKeys, Gateway};
 use tidegate_model::Timestamp;
 use tidegate_platform::tls::DeviceVerifier;
-use tidegate_platform::{KnownNodes, Network, Platform, VfsFile};
+use tidegate_platform::{KnownNodes, Network, Platform, VfsFile, unless_stopped};
 use tidegate_process::{
     ListenerFailure, Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates,
 };
@@ -233,11 +233,7 @@ async fn write_disk_copies(
     mut stop: watch::Receiver<bool>,
 ) {
     loop {
-        let is_stopping = tokio::select! {
-            biased;
-            _ = stop.wait_for(|is_stopping| *is_stopping) => true,
-            changed = versions.changed() => changed.is_err(),
-        };
+        let is_stopping = !matches!(unless_stopped(&mut stop, versions.changed()).await, Some(Ok(())));
         let current = *versions.borrow_and_update();
         if written != current
             && let Some(compiled) = shared.snapshots.load()
@@ -259,9 +255,6 @@ async fn write_disk_copies(
         if is_stopping {
             return;
         }
-        tokio::select! {
-            _ = stop.wait_for(|is_stopping| *is_stopping) => {}
-            () = tokio::time::sleep(COPY_INTERVAL) => {}
-        }
+        unless_stopped(&mut stop, tokio::time::sleep(COPY_INTERVAL)).await;
     }
 }

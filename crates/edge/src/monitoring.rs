@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use tidegate_check::limits::MONITORING_BOUND_MIN;
-use tidegate_platform::Backoff;
+use tidegate_platform::{Backoff, unless_stopped};
 use tokio::sync::watch;
 
 use crate::limits::{MONITORING_INTERVAL, PROBE_MIN};
@@ -14,11 +14,7 @@ use crate::shared::Shared;
 
 /// Probes until `stop` turns true.
 pub(crate) async fn run(shared: Arc<Shared>, mut stop: watch::Receiver<bool>) {
-    tokio::select! {
-        biased;
-        _ = stop.wait_for(|is_stopping| *is_stopping) => {}
-        () = keep_proving(&shared) => {}
-    }
+    unless_stopped(&mut stop, keep_proving(&shared)).await;
 }
 
 async fn keep_proving(shared: &Shared) {

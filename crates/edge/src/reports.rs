@@ -10,7 +10,7 @@ use tidegate_distribution::{ReportError, Reporter, Upstreams};
 use tidegate_eligibility::Snapshot;
 use tidegate_gateway::{Delivery, EventLogError, IngestCounts, Sightings};
 use tidegate_model::Timestamp;
-use tidegate_platform::Platform;
+use tidegate_platform::{Platform, unless_stopped};
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest, Sighting};
 use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::time::Instant;
@@ -144,12 +144,7 @@ impl Reports {
         {
             tracing::error!(%error, "cannot open the event queue");
         }
-        loop {
-            tokio::select! {
-                biased;
-                _ = stop.wait_for(|is_stopping| *is_stopping) => return,
-                () = tokio::time::sleep(DELIVERY_INTERVAL) => {}
-            }
+        while unless_stopped(&mut stop, tokio::time::sleep(DELIVERY_INTERVAL)).await.is_some() {
             let Some(queue) = self.queue.get() else {
                 // Without a queue, the next report must try the upstream again.
                 self.is_offline.store(false, Ordering::Relaxed);
@@ -194,11 +189,7 @@ impl Reports {
         let send = |batch| async move {
             if self.is_offline.load(Ordering::Relaxed) { Delivery::Failed } else { self.send_sightings(batch).await }
         };
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|is_stopping| *is_stopping) => {}
-            () = self.sightings.run(current, send) => {}
-        }
+        unless_stopped(&mut stop, self.sightings.run(current, send)).await;
     }
 
     /// Forwards the queued sightings at shutdown.

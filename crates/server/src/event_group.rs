@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tidegate_consensus::Service;
 use tidegate_events::{Loader, Run};
-use tidegate_platform::{Backoff, Platform, Spawner, causes};
+use tidegate_platform::{Backoff, Platform, Spawner, causes, unless_stopped};
 use tidegate_replica::peer::Router;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -58,11 +58,8 @@ impl EventGroup {
 
 impl<L: Launcher> Supervisor<L> {
     async fn supervise(self, may_load: impl Future<Output = ()>) {
-        tokio::select! {
-            biased;
-            () = self.stopping() => return,
-            () = may_load => {}
-        }
+        let mut stop = self.stop.clone();
+        let Some(()) = unless_stopped(&mut stop, may_load).await else { return };
         let mut backoff = Backoff::new(FLEET_RESTART_DELAY_MIN, FLEET_RESTART_DELAY_MAX);
         loop {
             let (run, loading_since) = (self.loader.begin(), Instant::now());
@@ -84,11 +81,7 @@ impl<L: Launcher> Supervisor<L> {
                     tracing::warn!("the event log cannot restart before its disk operations end");
                 }
             };
-            tokio::select! {
-                biased;
-                () = self.stopping() => return,
-                () = restart => {}
-            }
+            let Some(()) = unless_stopped(&mut stop, restart).await else { return };
         }
     }
 

@@ -14,17 +14,13 @@ const MARKER: &str = "new-epoch.unfinished";
 const IDENTITY: &str = "identity";
 
 /// Why a directory cannot be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// It contains this entry, which no unfinished attempt has left.
+    #[error("it contains {0}")]
     NotEmpty(String),
-    Io(io::Error),
-}
-
-impl From<io::Error> for Error {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
+    #[error(transparent)]
+    Io(#[from] io::Error),
 }
 
 /// An empty data directory, marked as unfinished and locked against other attempts.

@@ -81,20 +81,15 @@ impl Payloads {
         let (cache, store) = (&self.pieces, Arc::clone(local));
         let list = cache.on_disk(move |_| store.list(file)).await;
         let list = list.inspect_err(|error| tracing::warn!(%file, %error, "cannot read a piece list on the disk"));
-        let Ok(Some(list)) = list else { return Ok(()) };
+        let Ok(Some(list)) = list.map(|list| list.map(Arc::new)) else { return Ok(()) };
         self.ensure_claim().await?;
         let pieces = self.pieces_to_upload(bucket, &list).await?;
         if pieces.is_empty() && self.retain_list(bucket, &list).await? {
             return Ok(());
         }
         for number in pieces {
-            let (store, piece, length) = (Arc::clone(local), list.pieces()[number as usize], list.piece_len(number));
-            let read = cache.on_disk(move |_| {
-                let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
-                let is_intact =
-                    store.len(piece)? == Some(length) && store.read(piece, 0, &mut bytes)? && ContentId::of(&bytes) == piece;
-                Ok(is_intact.then_some(bytes))
-            });
+            let (store, list, piece) = (Arc::clone(local), Arc::clone(&list), list.pieces()[number as usize]);
+            let read = cache.on_disk(move |_| Ok(store.piece_of(&list, number)?.filter(|bytes| ContentId::of(bytes) == piece)));
             // Another node may have it.
             let Some(bytes) = read.await? else { return Ok(()) };
             bucket.put(piece, bytes.into()).await?;

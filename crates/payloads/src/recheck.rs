@@ -2,46 +2,32 @@
 //!
 //! A failing download waits for that. So the bundle is held before the device can report a failure, which would count against the release.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use tidegate_consensus::Target;
-use tidegate_pieces::{Source, Unavailable};
 use tidegate_proto::peer::v1::{PayloadAnswer, RecheckFile, question};
 use tidegate_replica::peer;
-use tidegate_store::{ContentId, PieceList};
+use tidegate_store::ContentId;
 use tokio::time::Instant;
 
 use crate::limits::RECHECK_TIMEOUT;
 use crate::payloads::{Payloads, parse_id, wanted};
 
-/// A source that reports its losses to the leader.
-pub(crate) struct Reporting<S>(pub(crate) S, pub(crate) Arc<OnceLock<Weak<Payloads>>>);
-
-impl<S: Source> Source for Reporting<S> {
-    fn list(&self, file: ContentId) -> BoxFuture<'_, Result<Option<PieceList>, Unavailable>> {
-        self.0.list(file)
-    }
-
-    fn part(&self, piece: ContentId, from: u64, piece_bytes: u64) -> BoxFuture<'_, Result<Bytes, Unavailable>> {
-        self.0.part(piece, from, piece_bytes)
-    }
-
-    fn distrust(&self) {
-        self.0.distrust();
-    }
-
-    fn report_loss(&self, content: ContentId) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            if let Some(service) = self.1.get().and_then(Weak::upgrade) {
-                service.report_loss(content).await;
-            }
-        })
-    }
-}
-
 impl Payloads {
+    /// Reports the losses of the piece cache from now on.
+    pub(crate) fn watch_losses(self: &Arc<Self>) {
+        let service = Arc::downgrade(self);
+        self.pieces.on_loss(move |content| {
+            let service = service.upgrade();
+            Box::pin(async move {
+                if let Some(service) = service {
+                    service.report_loss(content).await;
+                }
+            })
+        });
+    }
+
     /// Reports a file or piece that cannot be read.
     pub(crate) async fn report_loss(&self, content: ContentId) {
         self.request_recheck(RecheckFile { content: Bytes::copy_from_slice(&content.0), is_uploaded: false }).await;

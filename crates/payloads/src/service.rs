@@ -1,6 +1,6 @@
 //! Starts the service: its storage, its peer handler and its background tasks.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use tidegate_consensus::Handle;
 use tidegate_pieces::PieceCache;
@@ -11,7 +11,6 @@ use tidegate_store::PieceStore;
 use crate::bucket::Bucket;
 use crate::payloads::{Payloads, PayloadsConfig, STORE_DIR};
 use crate::peer_source::PeerSource;
-use crate::recheck::Reporting;
 use crate::transport::Transport;
 use crate::{gc_loop, monitor, ownership, peer_requests, repair};
 
@@ -37,18 +36,16 @@ pub enum OpenError {
 impl Payloads {
     /// Opens the storage. Other nodes are unreachable until [`start`](Self::start).
     pub fn open(config: PayloadsConfig, replica: Arc<Replica>) -> Result<Arc<Self>, OpenError> {
-        let (platform, transport, service) = (&replica.platform, Arc::<Transport>::default(), Arc::new(OnceLock::new()));
+        let (platform, transport) = (&replica.platform, Arc::<Transport>::default());
         let open_bucket = |url: &String| Bucket::open(url, platform).map_err(|rule| OpenError::Bucket { url: url.clone(), rule });
         let bucket = config.bucket.as_ref().map(open_bucket).transpose()?;
         let open = |folder| PieceStore::open(Arc::clone(&platform.vfs), &config.data_dir.join(folder));
-        let (spawner, reporter) = (Arc::clone(&platform.spawner), Arc::clone(&service));
+        let spawner = Arc::clone(&platform.spawner);
         let pieces = match bucket.clone() {
-            Some(bucket) => {
-                PieceCache::bounded(open(CACHE_DIR)?, Arc::new(Reporting(bucket, reporter)), spawner, config.cache_bytes)?
-            }
+            Some(bucket) => PieceCache::bounded(open(CACHE_DIR)?, Arc::new(bucket), spawner, config.cache_bytes)?,
             None => {
                 let peers = PeerSource::new(replica.consensus.clone(), Arc::clone(&transport));
-                PieceCache::new(open(STORE_DIR)?, Arc::new(Reporting(peers, reporter)), spawner)
+                PieceCache::new(open(STORE_DIR)?, Arc::new(peers), spawner)
             }
         };
         let (checksums, collector, findings, checking, has_claimed, is_bucket_failing) = Default::default();
@@ -65,7 +62,7 @@ impl Payloads {
             has_claimed,
             is_bucket_failing,
         });
-        service.get_or_init(|| Arc::downgrade(&payloads));
+        payloads.watch_losses();
         Ok(payloads)
     }
 

@@ -1,7 +1,7 @@
 //! Reads files from disk, and fetches missing pieces on demand.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::future::BoxFuture;
@@ -51,11 +51,6 @@ pub trait Source: Send + Sync + 'static {
 
     /// Called when a fetched piece failed verification, so that the source can switch to another peer.
     fn distrust(&self) {}
-
-    /// Called when a file or piece turns out to be missing or corrupt at the source, before any reader gets the error.
-    fn report_loss(&self, _content: ContentId) -> BoxFuture<'_, ()> {
-        Box::pin(async {})
-    }
 }
 
 /// Whether a read had to fetch its piece.
@@ -70,6 +65,8 @@ pub enum Fetch {
 /// The result of a fetch; `None` while it is in flight.
 type Fetched = Option<Result<(), Unavailable>>;
 
+type LossHandler = Box<dyn Fn(ContentId) -> BoxFuture<'static, ()> + Send + Sync>;
+
 /// The files of one process.
 pub struct PieceCache {
     store: PieceStore,
@@ -81,6 +78,7 @@ pub struct PieceCache {
     lists: Mutex<BTreeMap<ContentId, Arc<PieceList>>>,
     /// `None` if pieces are never evicted.
     lru: Option<Mutex<Lru>>,
+    on_loss: OnceLock<LossHandler>,
 }
 
 impl PieceCache {
@@ -108,7 +106,19 @@ impl PieceCache {
 
     fn with(store: PieceStore, source: Arc<dyn Source>, spawner: Arc<dyn Spawner>, lru: Option<Mutex<Lru>>) -> Self {
         let (fetches, reads) = (Semaphore::new(FETCHES_MAX), Semaphore::new(READS_MAX));
-        Self { store, source, spawner, fetches, reads, in_flight: Mutex::default(), lists: Mutex::default(), lru }
+        let (in_flight, lists, on_loss) = Default::default();
+        Self { store, source, spawner, fetches, reads, in_flight, lists, lru, on_loss }
+    }
+
+    /// Sets what runs when a file or piece turns out to be missing or corrupt at the source, before any reader gets the error.
+    pub fn on_loss(&self, handler: impl Fn(ContentId) -> BoxFuture<'static, ()> + Send + Sync + 'static) {
+        self.on_loss.get_or_init(|| Box::new(handler));
+    }
+
+    async fn report_loss(&self, content: ContentId) {
+        if let Some(handler) = self.on_loss.get() {
+            handler(content).await;
+        }
     }
 
     /// The underlying store, whose methods block.
@@ -145,7 +155,7 @@ impl PieceCache {
             Ok(None) | Err(_) => self.source.list(file).await?,
         };
         if list.is_none() {
-            self.source.report_loss(file).await;
+            self.report_loss(file).await;
         }
         Ok(list.map(|list| self.cache_list(list)))
     }
@@ -195,7 +205,7 @@ impl PieceCache {
                 tracing::debug!(%piece, %error, "cannot fetch a piece");
             }
             if let Err(Unavailable::Missing(_) | Unavailable::Corrupt(_)) = result {
-                this.source.report_loss(piece).await;
+                this.report_loss(piece).await;
             }
             lock(&this.in_flight).remove(&piece);
             done.send_replace(Some(result));

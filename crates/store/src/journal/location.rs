@@ -65,14 +65,10 @@ impl JournalLocation for Memory {
 /// A directory on disk. Like sled, it bypasses the `Vfs` seam.
 #[derive(Debug)]
 pub(super) struct Directory {
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
 }
 
 impl Directory {
-    pub(super) fn new(dir: &Path) -> Self {
-        Self { dir: dir.to_owned() }
-    }
-
     fn quarantine_paths(&self) -> impl Iterator<Item = PathBuf> {
         let name = |number| match number {
             1 => "damaged".to_owned(),

@@ -116,7 +116,7 @@ impl Journal {
     /// # Errors
     /// `Unusable` if an operator must act: wrong permissions, a read-only disk, or a lock held by another process.
     pub fn open(dir: &Path, bounds: JournalBounds) -> Result<Self, JournalError> {
-        let location = Directory::new(dir);
+        let location = Directory { dir: dir.to_owned() };
         let inner = match open_or_replace(&location, Check::Ends, JournalSize::UNKNOWN) {
             Ok(opened) => Inner { held: opened.held(), opened: Some(opened), failure: None },
             Err(error) if is_permanent(error.kind()) => return Err(unusable(&location, error)),

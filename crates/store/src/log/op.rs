@@ -88,7 +88,7 @@ pub struct LogState {
 }
 
 /// The log's reserved disk space.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Space {
     /// Segments ready to be written, besides the one in use.
     pub free_segments: u32,

@@ -35,6 +35,7 @@ impl Waiter {
     }
 }
 
+#[derive(Default)]
 pub(crate) struct Inner {
     pub(crate) view: View,
     pub(crate) segments: BTreeMap<u64, OpenFile>,
@@ -80,17 +81,7 @@ pub(crate) enum Wake {
 impl Shared {
     pub(crate) fn new(view: View, segments: BTreeMap<u64, OpenFile>, store: [u8; 16], entry_bytes_max: usize) -> Self {
         Self {
-            inner: Mutex::new(Inner {
-                view,
-                segments,
-                space: Space { free_segments: 0, below_low_mark: false, is_waiting: false },
-                unscrubbed_index: None,
-                queue: VecDeque::new(),
-                is_awaited: false,
-                needs_space_check: false,
-                is_closed: false,
-                fault: None,
-            }),
+            inner: Mutex::new(Inner { view, segments, ..Inner::default() }),
             condvar: Condvar::new(),
             notify: Notify::new(),
             ops: Arc::new(Semaphore::new(QUEUE_OPS_MAX)),

@@ -114,7 +114,7 @@ impl Snapshots {
 
     /// Begins to receive a snapshot's bytes from another node.
     pub fn begin_install(&self) -> Result<Incoming, Fault> {
-        Ok(Incoming::begin(self.temporary(INCOMING)?))
+        Ok(Incoming { temporary: self.temporary(INCOMING)?, received: 0 })
     }
 
     /// Syncs, verifies and publishes a snapshot, then removes all but it and its predecessor. On an error nothing has changed.
@@ -124,7 +124,7 @@ impl Snapshots {
 
     /// Publishes a received snapshot, with the guarantees of [`Snapshots::finish`].
     pub fn install(&self, incoming: Incoming) -> Result<SnapshotMeta, Fault> {
-        self.publish(incoming.end())
+        self.publish(incoming.temporary)
     }
 
     /// The records of a snapshot.

@@ -37,15 +37,11 @@ impl SnapshotBytes {
 /// A snapshot being received. Dropped before [`Snapshots::install`](super::Snapshots::install), it leaves nothing.
 #[derive(Debug)]
 pub struct Incoming {
-    temporary: Temporary,
-    received: u64,
+    pub(super) temporary: Temporary,
+    pub(super) received: u64,
 }
 
 impl Incoming {
-    pub(crate) fn begin(temporary: Temporary) -> Self {
-        Self { temporary, received: 0 }
-    }
-
     /// Bytes received so far.
     #[must_use]
     pub fn received(&self) -> u64 {
@@ -68,9 +64,5 @@ impl Incoming {
     /// Syncs the received bytes, to detect a full disk before the snapshot is relied on.
     pub fn sync(&self) -> Result<(), Fault> {
         self.temporary.file.sync()
-    }
-
-    pub(crate) fn end(self) -> Temporary {
-        self.temporary
     }
 }

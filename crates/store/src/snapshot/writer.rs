@@ -30,10 +30,6 @@ impl SnapshotWriter {
 
     fn flush(&mut self) -> Result<(), Fault> {
         self.hash.update(&self.buffer);
-        self.write_buffer()
-    }
-
-    fn write_buffer(&mut self) -> Result<(), Fault> {
         append(&self.temporary.file, self.flushed, &self.buffer)?;
         self.flushed += self.buffer.len() as u64;
         self.buffer.clear();
@@ -43,9 +39,7 @@ impl SnapshotWriter {
     /// Writes the remaining records and the trailer.
     pub(crate) fn end(mut self) -> Result<Temporary, Fault> {
         self.flush()?;
-        let hash = self.hash.clone().finish();
-        self.buffer = format::encode_trailer(self.count, &hash);
-        self.write_buffer()?;
+        append(&self.temporary.file, self.flushed, &format::encode_trailer(self.count, &self.hash.finish()))?;
         Ok(self.temporary)
     }
 }

@@ -48,7 +48,7 @@ enum Node {
     File(Content),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Disk {
     nodes: BTreeMap<NodeId, Node>,
     next_node: NodeId,
@@ -68,10 +68,6 @@ fn off() -> io::Error {
     io::Error::other("the power is off")
 }
 
-fn error(kind: io::ErrorKind) -> io::Error {
-    io::Error::from(kind)
-}
-
 fn name_of(name: &OsStr) -> String {
     name.to_string_lossy().into_owned()
 }
@@ -82,31 +78,19 @@ fn size(offset: u64) -> usize {
 
 impl Disk {
     pub(super) fn new() -> Self {
-        Self::with_nodes(BTreeMap::from([(ROOT, Node::Directory(Directory::default()))]), 1, None)
+        Self { nodes: BTreeMap::from([(ROOT, Node::Directory(Directory::default()))]), next_node: 1, ..Self::default() }
     }
 
-    fn with_nodes(nodes: BTreeMap<NodeId, Node>, next_node: NodeId, capacity: Option<u64>) -> Self {
-        Self {
-            nodes,
-            next_node,
-            next_handle: 0,
-            handles: BTreeSet::new(),
-            locks: BTreeMap::new(),
-            is_off: false,
-            changes: 0,
-            power_ends_at: None,
-            syncs: 0,
-            sync_fails_at: None,
-            capacity,
-            is_copy_on_write: false,
-        }
+    /// The same disk after a restart, with the `nodes` that are left.
+    fn restarted(&self, nodes: BTreeMap<NodeId, Node>) -> Self {
+        let Self { next_node, capacity, is_copy_on_write, .. } = *self;
+        Self { nodes, next_node, capacity, is_copy_on_write, ..Self::default() }
     }
 
     /// Simulates a process crash: all writes stay visible, but no more durable than before.
     pub(super) fn after_kill(old: &mut Self) -> Self {
         old.is_off = true;
-        let disk = Self::with_nodes(old.nodes.clone(), old.next_node, old.capacity);
-        Self { is_copy_on_write: old.is_copy_on_write, ..disk }
+        old.restarted(old.nodes.clone())
     }
 
     /// Simulates a power loss, choosing at random which unsynced changes survive.
@@ -120,8 +104,7 @@ impl Disk {
             _ => rng.random_range(0.05..0.95),
         };
         let nodes = old.nodes.iter().map(|(id, node)| (*id, Self::survive(node, &mut rng, share))).collect();
-        let mut disk = Self::with_nodes(nodes, old.next_node, old.capacity);
-        disk.is_copy_on_write = old.is_copy_on_write;
+        let mut disk = old.restarted(nodes);
         disk.forget_unreachable();
         disk
     }
@@ -212,24 +195,24 @@ impl Disk {
     fn directory(&mut self, node: NodeId) -> io::Result<&mut Directory> {
         match self.nodes.get_mut(&node) {
             Some(Node::Directory(directory)) => Ok(directory),
-            Some(Node::File(_)) => Err(error(io::ErrorKind::NotADirectory)),
-            None => Err(error(io::ErrorKind::NotFound)),
+            Some(Node::File(_)) => Err(io::Error::from(io::ErrorKind::NotADirectory)),
+            None => Err(io::Error::from(io::ErrorKind::NotFound)),
         }
     }
 
     fn content(&mut self, node: NodeId) -> io::Result<&mut Content> {
         match self.nodes.get_mut(&node) {
             Some(Node::File(content)) => Ok(content),
-            Some(Node::Directory(_)) => Err(error(io::ErrorKind::IsADirectory)),
-            None => Err(error(io::ErrorKind::NotFound)),
+            Some(Node::Directory(_)) => Err(io::Error::from(io::ErrorKind::IsADirectory)),
+            None => Err(io::Error::from(io::ErrorKind::NotFound)),
         }
     }
 
     /// Splits `path` into parent and file name.
     fn parent(&mut self, path: &Path) -> io::Result<(NodeId, String)> {
-        let name = name_of(path.file_name().ok_or_else(|| error(io::ErrorKind::InvalidInput))?);
+        let name = name_of(path.file_name().ok_or_else(|| io::Error::from(io::ErrorKind::InvalidInput))?);
         let above = path.parent().unwrap_or(Path::new(""));
-        let parent = self.find(above).ok_or_else(|| error(io::ErrorKind::NotFound))?;
+        let parent = self.find(above).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         self.directory(parent)?;
         Ok((parent, name))
     }
@@ -257,25 +240,25 @@ impl Disk {
     }
 
     pub(super) fn names(&mut self, path: &Path) -> io::Result<Vec<String>> {
-        let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
+        let node = self.find(path).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         Ok(self.directory(node)?.names.keys().cloned().collect())
     }
 
     pub(super) fn open(&mut self, path: &Path) -> io::Result<NodeId> {
-        let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
+        let node = self.find(path).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         self.content(node).map(|_| node)
     }
 
     pub(super) fn create(&mut self, path: &Path) -> io::Result<NodeId> {
         if self.find(path).is_some() {
-            return Err(error(io::ErrorKind::AlreadyExists));
+            return Err(io::Error::from(io::ErrorKind::AlreadyExists));
         }
         let (parent, name) = self.parent(path)?;
         self.add(parent, name, Node::File(Content::default()))
     }
 
     pub(super) fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        let node = self.find(from).ok_or_else(|| error(io::ErrorKind::NotFound))?;
+        let node = self.find(from).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         let (from_parent, from) = self.parent(from)?;
         let (to_parent, to) = self.parent(to)?;
         if from_parent == to_parent {
@@ -288,14 +271,14 @@ impl Disk {
     }
 
     pub(super) fn remove(&mut self, path: &Path) -> io::Result<()> {
-        let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
+        let node = self.find(path).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         let (parent, name) = self.parent(path)?;
         self.directory(parent)?.apply(NameChange::Unlink { name, node });
         Ok(())
     }
 
     pub(super) fn sync_dir(&mut self, path: &Path) -> io::Result<()> {
-        let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
+        let node = self.find(path).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         let directory = self.directory(node)?;
         directory.durable = directory.names.clone();
         directory.pending.clear();
@@ -310,7 +293,7 @@ impl Disk {
     pub(super) fn read(&mut self, node: NodeId, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let bytes = &self.content(node)?.bytes;
         let end = offset.checked_add(out.len() as u64).filter(|end| *end <= bytes.len() as u64);
-        let end = end.ok_or_else(|| error(io::ErrorKind::UnexpectedEof))?;
+        let end = end.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
         out.copy_from_slice(&bytes[size(offset)..size(end)]);
         Ok(())
     }
@@ -356,7 +339,7 @@ impl Disk {
 
     fn reserve(&self, more: u64) -> io::Result<()> {
         match self.capacity {
-            Some(capacity) if self.used() + more > capacity => Err(error(io::ErrorKind::StorageFull)),
+            Some(capacity) if self.used() + more > capacity => Err(io::Error::from(io::ErrorKind::StorageFull)),
             _ => Ok(()),
         }
     }
@@ -374,7 +357,7 @@ impl Disk {
     pub(super) fn flip(&mut self, path: &Path, offset: u64, mask: u8) -> io::Result<()> {
         let node = self.open(path)?;
         let content = self.content(node)?;
-        let byte = content.bytes.get_mut(size(offset)).ok_or_else(|| error(io::ErrorKind::UnexpectedEof))?;
+        let byte = content.bytes.get_mut(size(offset)).ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
         *byte ^= mask;
         Ok(())
     }

@@ -133,12 +133,15 @@ fn step(context: &mut Context<'_>, node: &Node, clock: Clock, files: &ReadFile<'
     let mut fields = Fields::open(context, node, "")?;
     let at = fields.optional("at", |context: &mut Context<'_>, node: &Node, path: &str| clock.read(context, node, path));
     let there = ACTIONS.iter().filter(|name| node.get(name).is_some()).count();
+    let mut refused_with = None;
     let action = if there == 0 && node.get("at").is_some() {
         Some(Action::Wait)
     } else {
         let which = fields.exactly_one(&ACTIONS);
         let action = which.and_then(|which| action(&mut fields, which, clock, files));
-        if which.is_none() {
+        if matches!(which, Some("do" | "apply" | "events")) {
+            refused_with = refusal(&mut fields);
+        } else if which.is_none() {
             // Expectations cannot be validated without a valid action.
             for name in ["expect", "expect_error"] {
                 fields.find(name);
@@ -147,7 +150,7 @@ fn step(context: &mut Context<'_>, node: &Node, clock: Clock, files: &ReadFile<'
         action
     };
     fields.finish();
-    Some(Step { number: 0, line: node.mark.line, at, action: action? })
+    Some(Step { number: 0, line: node.mark.line, at, action: action?, refused_with })
 }
 
 fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &ReadFile<'_>) -> Option<Action> {
@@ -171,21 +174,9 @@ fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &Re
             let fleet = fleet::with_expectation(fields, clock, fleet?);
             Some(Action::Fleet(Box::new(fleet)))
         }
-        "do" => {
-            let act = fields.required("do", values::nested(act::act));
-            let refused_with = refusal(fields);
-            Some(Action::Do { act: Box::new(act?), refused_with })
-        }
-        "apply" => {
-            let manifests = fields.required("apply", manifests(files));
-            let refused_with = refusal(fields);
-            Some(Action::Apply { manifests: manifests?, refused_with })
-        }
-        "events" => {
-            let events = fields.required("events", events::events(clock));
-            let refused_with = refusal(fields);
-            Some(Action::Events { events: events?, refused_with })
-        }
+        "do" => fields.required("do", values::nested(act::act)).map(Box::new).map(Action::Do),
+        "apply" => fields.required("apply", manifests(files)).map(Action::Apply),
+        "events" => fields.required("events", events::events(clock)).map(Action::Events),
         "expect_rollout" => fields.required("expect_rollout", values::nested(object::rollout)).map(Action::ExpectRollout),
         _ => fields.required("expect_object", object::object).map(Action::ExpectObject),
     }

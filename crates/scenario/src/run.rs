@@ -55,15 +55,14 @@ pub fn run(scenario: &Scenario) -> Report {
 
 /// Executes a step, then runs the controller until it converges.
 fn play(world: &mut World, remembered: &mut Remembered, scenario: &Scenario, step: &Step) -> Result<String, Mismatch> {
+    let refused_with = step.refused_with.as_deref();
     let actual = match &step.action {
         Action::Wait => Ok(String::new()),
         Action::Check { request, expected } => check::check(world, request, expected),
         Action::Fleet(fleet) => fleet::fleet(world, remembered, fleet),
-        Action::Do { act, refused_with } => writing::act(world, act, refused_with.as_deref()),
-        Action::Apply { manifests, refused_with } => {
-            writing::apply(world, &scenario.source_name, manifests, refused_with.as_deref())
-        }
-        Action::Events { events, refused_with } => events::events(world, events, refused_with.as_deref()),
+        Action::Do(act) => writing::act(world, act, refused_with),
+        Action::Apply(manifests) => writing::apply(world, &scenario.source_name, manifests, refused_with),
+        Action::Events(events) => events::events(world, events, refused_with),
         Action::ExpectRollout(expected) => objects::rollout(world, expected),
         Action::ExpectObject(expected) => objects::object(world, &scenario.source_name, expected),
     }?;
@@ -76,9 +75,9 @@ fn title(action: &Action) -> String {
         Action::Wait => "at".to_owned(),
         Action::Check { request, .. } => format!("check {}", request.named()),
         Action::Fleet(fleet) => format!("fleet of {} {}", fleet.count, fleet.request.named()),
-        Action::Do { act, .. } => format!("do {}", writing::title(act)),
-        Action::Apply { .. } => "apply".to_owned(),
-        Action::Events { .. } => "events".to_owned(),
+        Action::Do(act) => format!("do {}", writing::title(act)),
+        Action::Apply(_) => "apply".to_owned(),
+        Action::Events(_) => "events".to_owned(),
         Action::ExpectRollout(expected) => format!("expect_rollout {}", expected.release),
         Action::ExpectObject(expected) => format!("expect_object {} {}", expected.object.kind.as_str(), expected.object.id),
     }

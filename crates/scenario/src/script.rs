@@ -51,6 +51,8 @@ pub(crate) struct Step {
     /// The clock moves here first.
     pub at: Option<Timestamp>,
     pub action: Action,
+    /// The error code that a write must fail with.
+    pub refused_with: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -62,19 +64,10 @@ pub(crate) enum Action {
         expected: Expected,
     },
     Fleet(Box<Fleet>),
-    Do {
-        act: Box<Write>,
-        refused_with: Option<String>,
-    },
-    Apply {
-        /// Read when the step runs.
-        manifests: Manifests,
-        refused_with: Option<String>,
-    },
-    Events {
-        events: Vec<Series>,
-        refused_with: Option<String>,
-    },
+    Do(Box<Write>),
+    /// Read when the step runs.
+    Apply(Manifests),
+    Events(Vec<Series>),
     ExpectRollout(RolloutExpectation),
     ExpectObject(ObjectExpectation),
 }

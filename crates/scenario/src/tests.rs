@@ -5,7 +5,7 @@ use std::path::Path;
 use tidegate_manifest::Source;
 
 use crate::response::{Expectation, ResponseField, Value};
-use crate::script::{Action, Expected, Scenario};
+use crate::script::{Action, Expected, Scenario, Step};
 use crate::{load_with_files, run};
 
 fn scenarios() -> Vec<Scenario> {
@@ -20,19 +20,19 @@ fn scenarios() -> Vec<Scenario> {
     paths.iter().filter(|path| path.extension().is_some_and(|extension| extension == "yaml")).map(load).collect()
 }
 
-/// The same action expecting something that cannot come with what it expects now; `None` if it expects nothing.
-fn opposite(action: &Action) -> Option<Action> {
+/// The same step expecting something that cannot come with what it expects now; `None` if it expects nothing.
+fn opposite(step: &Step) -> Option<Step> {
     let impossible = || Expectation { fields: vec![(ResponseField::Node, Value::Nothing)], trace_has: Vec::new() };
-    let mut action = action.clone();
-    match &mut action {
+    let mut step = step.clone();
+    match &mut step.action {
         Action::Check { expected, .. } => match expected {
             Expected::Nothing => return None,
             Expected::Response(expectation) => expectation.fields.push((ResponseField::Node, Value::Nothing)),
             Expected::Error(_) => *expected = Expected::Response(impossible()),
         },
         Action::Fleet(fleet) => fleet.expected.offered = Some(u64::MAX),
-        Action::Do { refused_with, .. } | Action::Apply { refused_with, .. } | Action::Events { refused_with, .. } => {
-            *refused_with = match refused_with {
+        Action::Do(_) | Action::Apply(_) | Action::Events(_) => {
+            step.refused_with = match step.refused_with {
                 Some(_) => None,
                 None => Some("NOT_READY".to_owned()),
             }
@@ -45,7 +45,7 @@ fn opposite(action: &Action) -> Option<Action> {
         Action::ExpectObject(expected) => expected.exists = !expected.exists,
         Action::Wait => return None,
     }
-    Some(action)
+    Some(step)
 }
 
 #[test]
@@ -59,9 +59,9 @@ fn every_expectation_of_the_folder_can_fail() {
             continue;
         }
         for index in 0..scenario.steps.len() {
-            let Some(action) = opposite(&scenario.steps[index].action) else { continue };
+            let Some(step) = opposite(&scenario.steps[index]) else { continue };
             let mut sabotaged = scenario.clone();
-            sabotaged.steps[index].action = action;
+            sabotaged.steps[index] = step;
             let failed_at = run(&sabotaged).failure.map(|failure| failure.step);
             assert_eq!(failed_at, Some(index + 1), "{}: step {} passes whatever it expects", scenario.source_name, index + 1);
             tried += 1;

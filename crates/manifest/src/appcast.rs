@@ -39,19 +39,6 @@ mod target;
 mod tests;
 mod xml;
 
-use tidegate_model::{Object, Timestamp};
-
+pub use cohorts::import;
 pub use export::{Exported, channels, export, render};
 pub use target::Target;
-
-use crate::Source;
-use crate::error::ManifestError;
-use crate::stream::Plan;
-
-/// Plans the import at `now`. `objects` are all products, cohorts, bundles, releases and policies of the cluster.
-///
-/// # Errors
-/// All errors in the feed, or a conflict with the state of a cohort.
-pub fn import(source: &Source, target: &Target, objects: &[Object], now: Timestamp) -> Result<Plan, Vec<ManifestError>> {
-    cohorts::plan(source, target, objects, now)
-}

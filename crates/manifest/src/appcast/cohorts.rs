@@ -28,8 +28,12 @@ pub const DSA_SIGNATURE_KEY: &str = "sparkle-dsa:";
 /// Sparkle's groups.
 const GROUPS: u32 = 7;
 
-/// Reads the feed and plans all its cohorts, the default channel's first.
-pub fn plan(source: &Source, target: &Target, objects: &[Object], now: Timestamp) -> Result<Plan, Vec<ManifestError>> {
+/// Reads the feed and plans all its cohorts at `now`, the default channel's first. `objects` are all products, cohorts, bundles,
+/// releases and policies of the cluster.
+///
+/// # Errors
+/// All errors in the feed, or a conflict with the state of a cohort.
+pub fn import(source: &Source, target: &Target, objects: &[Object], now: Timestamp) -> Result<Plan, Vec<ManifestError>> {
     let refuse = |invalid| vec![ManifestError::at(&source.name, Mark::default(), invalid)];
     let url = target
         .feed_url

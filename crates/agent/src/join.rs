@@ -191,7 +191,7 @@ async fn pin_root(
         return Ok(true);
     }
     // The product may not exist yet, and then needs no credential.
-    let issued = async { upstreams.enrol(product.as_str(), &bearer(&machine.credential)?, 0).await.ok() }.await;
+    let issued = async { upstreams.enrol(product.as_str(), None, &bearer(&machine.credential)?, 0).await.ok() }.await;
     let token = issued.and_then(|issued| bearer(&issued.credential));
     let identity = Identity { product: product.as_str().into(), device: machine.device.as_str().into(), token };
     let fetch = async || trust::fetch_root(upstreams, identity.clone()).await.map_err(JoinError::Refused);

@@ -242,23 +242,19 @@ impl Upstreams {
         Err(last)
     }
 
-    /// Exchanges an enrolment token or a credential for a new credential.
-    ///
-    /// # Errors
-    /// The first refusal, or the last error if all upstreams failed.
-    pub async fn enrol(&self, product: &str, token: &HeaderValue, first: usize) -> Result<Enrolled, UpstreamError> {
-        self.enrol_at(product, None, token, first).await
-    }
-
     /// Exchanges a join token or a machine credential for a new machine credential. A new device key begins with `name`.
     ///
     /// # Errors
     /// As [`Self::enrol`].
     pub async fn enrol_machine(&self, name: &str, token: &HeaderValue) -> Result<Enrolled, UpstreamError> {
-        self.enrol_at(tidegate_model::JoinRole::Agent.product_name(), Some(name), token, 0).await
+        self.enrol(tidegate_model::JoinRole::Agent.product_name(), Some(name), token, 0).await
     }
 
-    async fn enrol_at(
+    /// Exchanges an enrolment token or a credential for a new credential.
+    ///
+    /// # Errors
+    /// The first refusal, or the last error if all upstreams failed.
+    pub async fn enrol(
         &self,
         product: &str,
         name: Option<&str>,

@@ -60,7 +60,7 @@ impl Agent {
         };
         let (upstreams, product, first) = (self.host.upstreams.clone(), Arc::clone(&self.identity.product), self.upstream);
         Some(Box::pin(async move {
-            Exchange::Enrolment(async { upstreams.enrol(&product, &token?, first).await.map(|it| it.credential) }.await)
+            Exchange::Enrolment(async { upstreams.enrol(&product, None, &token?, first).await.map(|it| it.credential) }.await)
         }))
     }
 

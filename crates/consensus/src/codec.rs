@@ -9,7 +9,7 @@ use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use tidegate_proto::peer::v1 as wire;
 
-use crate::node::types::{Entry, LogId, Membership, Payload, StoredMembership, Vote, log_id, term_of};
+use crate::node::types::{Entry, LogId, Membership, Payload, Record, StoredMembership, Vote, log_id, term_of};
 use crate::status::Member;
 
 const KIND_BLANK: u8 = 0;
@@ -88,7 +88,7 @@ pub(crate) fn membership_out(membership: &Membership) -> wire::Membership {
     let voter_sets = membership.get_joint_config().iter();
     wire::Membership {
         voter_sets: voter_sets.map(|set| wire::VoterSet { nodes: set.iter().copied().collect() }).collect(),
-        members: membership.nodes().map(|(_, member)| member_out(member)).collect(),
+        members: membership.nodes().map(|(id, record)| member_out(&record.member(*id))).collect(),
     }
 }
 
@@ -96,7 +96,8 @@ pub(crate) fn membership_in(membership: wire::Membership) -> Result<Membership, 
     let sets: Vec<BTreeSet<u64>> = membership.voter_sets.into_iter().map(|set| set.nodes.into_iter().collect()).collect();
     let mut members = BTreeMap::new();
     for member in membership.members {
-        members.insert(member.id, member_in(member)?);
+        let (id, record) = Record::of(member_in(member)?);
+        members.insert(id, record);
     }
     if sets.is_empty() && members.is_empty() {
         return Ok(Membership::default());
@@ -138,7 +139,7 @@ pub(crate) fn entry_in(entry: wire::Entry) -> Result<Entry, CodecError> {
 }
 
 /// The stored form of an entry's payload; term and index are the log's own fields.
-pub(crate) fn payload_to_disk(payload: &EntryPayload<Payload, u64, Member>) -> Bytes {
+pub(crate) fn payload_to_disk(payload: &EntryPayload<Payload, u64, Record>) -> Bytes {
     let mut out = BytesMut::new();
     match payload {
         EntryPayload::Blank => out.put_u8(KIND_BLANK),
@@ -155,7 +156,7 @@ pub(crate) fn payload_to_disk(payload: &EntryPayload<Payload, u64, Member>) -> B
     out.freeze()
 }
 
-pub(crate) fn payload_from_disk(stored: &Bytes) -> Result<EntryPayload<Payload, u64, Member>, CodecError> {
+pub(crate) fn payload_from_disk(stored: &Bytes) -> Result<EntryPayload<Payload, u64, Record>, CodecError> {
     let kind = *stored.first().ok_or(CodecError::Empty)?;
     let rest = stored.slice(1..);
     match kind {
@@ -205,7 +206,7 @@ mod tests {
     }
 
     fn membership() -> Membership {
-        let nodes = BTreeMap::from([(1, member(1)), (2, member(2))]);
+        let nodes = BTreeMap::from([Record::of(member(1)), Record::of(member(2))]);
         Membership::new(vec![BTreeSet::from([1])], nodes).unwrap()
     }
 

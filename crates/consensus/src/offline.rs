@@ -16,7 +16,7 @@ use crate::application::{Application, InstallError, RecordSink};
 use crate::codec::{CodecError, payload_from_disk, stored_membership_from_disk, stored_membership_to_disk, vote_to_disk};
 use crate::limits::{APPLY_BATCH_ENTRIES_MAX, REPLICATION_BYTES_MAX};
 use crate::node::snapshot;
-use crate::node::types::{Membership, StoredMembership, Vote, log_id};
+use crate::node::types::{Membership, Record, StoredMembership, Vote, log_id};
 use crate::settings::{Settings, SettingsError};
 use crate::status::Member;
 
@@ -154,7 +154,7 @@ impl OfflineStore {
             snapshot_index: snapshot.and_then(|meta| meta.last).map(|last| last.index),
             committed_index: state.committed.map(|committed| committed.index),
             last_index: next.saturating_sub(1),
-            members: members.nodes().map(|(_, member)| member.clone()).collect(),
+            members: members.nodes().map(|(id, record)| record.member(*id)).collect(),
         })
     }
 }
@@ -232,7 +232,7 @@ pub fn bootstrap(
 
 /// The membership of one voter, as a snapshot's header carries it.
 fn single_voter(me: &Member, index: u64) -> bytes::Bytes {
-    let nodes = BTreeMap::from([(me.id, me.clone())]);
+    let nodes = BTreeMap::from([Record::of(me.clone())]);
     let membership = Membership::new(vec![BTreeSet::from([me.id])], nodes);
     let membership = membership.expect("the only voter is among the nodes");
     let stored = StoredMembership::new(Some(log_id(FIRST_TERM, index)), membership);

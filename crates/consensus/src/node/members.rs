@@ -10,7 +10,7 @@ use tidegate_platform::limits::CLOCK_SKEW_MAX;
 use tokio::time::Instant;
 
 use super::core::Core;
-use super::types::{CommittedLeaderId, RaftInstant, Types};
+use super::types::{CommittedLeaderId, RaftInstant, Record, Types};
 use crate::cluster_members::Members;
 use crate::handle::ChangeError;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PROBE_TIMEOUT, PROMOTE_LAG_MAX, RETIRED_MAX};
@@ -57,7 +57,7 @@ impl<Rt: Runtime> Core<Rt> {
                 }
             }
         }
-        let nodes: BTreeMap<u64, Member> = members.into_iter().map(|member| (member.id, member)).collect();
+        let nodes: BTreeMap<u64, Record> = members.into_iter().map(Record::of).collect();
         match self.raft.initialize(nodes).await {
             Ok(()) => Ok(()),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(ChangeError::AlreadyInitialized { node: me.id }),
@@ -74,7 +74,8 @@ impl<Rt: Runtime> Core<Rt> {
             return if known.member == member { Ok(()) } else { Err(ChangeError::IdTaken { node: member.id }) };
         }
         self.check_unused(member.id, deadline).await?;
-        self.await_change(deadline, self.raft.add_learner(member.id, member, false)).await
+        let (id, record) = Record::of(member);
+        self.await_change(deadline, self.raft.add_learner(id, record, false)).await
     }
 
     /// Ids are never reused: peers would mistake the new node for the old one.

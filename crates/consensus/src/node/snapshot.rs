@@ -10,15 +10,14 @@ use tidegate_store::{SnapshotHeader, Snapshots};
 
 use super::blocking;
 use super::log::{id_from_store, id_to_store};
-use super::types::{CommittedLeaderId, SnapshotMeta};
+use super::types::{CommittedLeaderId, Record, SnapshotMeta};
 use crate::application::{Frozen, RecordSink};
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
 use crate::limits::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
 use crate::loading::Loading;
-use crate::status::Member;
 
 /// A snapshot with its description.
-pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Member, SnapshotData>;
+pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Record, SnapshotData>;
 
 /// A snapshot as openraft passes it around.
 pub(crate) enum SnapshotData {

@@ -86,12 +86,6 @@ impl<H> RecordReader<H> {
         &self.header
     }
 
-    /// Records read so far.
-    #[must_use]
-    pub fn read_count(&self) -> u64 {
-        self.count
-    }
-
     /// Verifies the remaining records and the trailer.
     pub fn verify(self) -> Result<H, Fault> {
         self.verify_with(&mut |_, _| {})

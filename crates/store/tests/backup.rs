@@ -64,10 +64,9 @@ fn a_backup_round_trips_and_is_never_overwritten() {
     assert!(!vfs.exists(&path()).unwrap(), "it has no name before it is whole");
     assert_eq!(file.finish().unwrap(), header());
 
-    let mut reader = BackupReader::open(&vfs, &path()).unwrap();
+    let reader = BackupReader::open(&vfs, &path()).unwrap();
     assert_eq!(*reader.header(), header());
-    assert!(reader.by_ref().map(|record| record.unwrap()).eq(RECORDS));
-    assert_eq!(reader.read_count(), 4);
+    assert!(reader.map(|record| record.unwrap()).eq(RECORDS));
     assert!(matches!(begin(&vfs).unwrap_err(), Fault::Exists { .. }));
     assert_eq!(vfs.files(), [path()], "nothing is left over");
 }

@@ -2,6 +2,8 @@
 //!
 //! Every call has a deadline. Its result is either definite or typed as an unknown outcome; nothing is retried silently.
 
+pub(crate) mod slot;
+
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -11,9 +13,9 @@ use tidegate_platform::Freshness;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::peer::identify::DiscoverError;
 use crate::recovery::Recovering;
 use crate::rpc::{NotDelivered, RpcError, Target};
-use crate::slot;
 use crate::status::{Counters, Leadership, Member, SnapshotStatus, Status};
 
 /// How a proposal is treated when the disk is nearly full, and how soon the others learn that it is committed.
@@ -169,23 +171,6 @@ pub enum ChangeError {
     /// The node is shutting down or has failed.
     #[error("the node has stopped")]
     Stopped,
-}
-
-/// Why another node could not be identified by its address.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum DiscoverError {
-    /// No connection, or no response before the deadline.
-    #[error("no node responds at {address}")]
-    Unreachable {
-        /// The peer address.
-        address: String,
-    },
-    /// The node belongs to another cluster.
-    #[error("the node at {address} belongs to another cluster, epoch or group")]
-    OtherCluster {
-        /// The peer address.
-        address: String,
-    },
 }
 
 /// Why old data may still be in this node's files. The scrub may be repeated.

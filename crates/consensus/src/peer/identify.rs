@@ -6,8 +6,24 @@ use tokio::time::Instant;
 use super::link::{CallError, Client, Link};
 use super::route::Identity;
 use crate::codec;
-use crate::handle::DiscoverError;
 use crate::status::Member;
+
+/// Why another node could not be identified by its address.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DiscoverError {
+    /// No connection, or no response before the deadline.
+    #[error("no node responds at {address}")]
+    Unreachable {
+        /// The peer address.
+        address: String,
+    },
+    /// The node belongs to another cluster.
+    #[error("the node at {address} belongs to another cluster, epoch or group")]
+    OtherCluster {
+        /// The peer address.
+        address: String,
+    },
+}
 
 /// The node at `address`, which `link` connects to, and whether it already has a membership.
 pub(crate) async fn identify(

@@ -9,8 +9,8 @@ use tidegate_platform::{Freshness, Platform};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::handle::{Backend, DiscoverError, Handle};
-use crate::peer::identify::identify;
+use super::{Backend, Handle};
+use crate::peer::identify::{DiscoverError, identify};
 use crate::peer::link::Link;
 use crate::peer::route::Identity;
 use crate::settings::Settings;

@@ -9,7 +9,7 @@ use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, R
 
 use crate::audit::{AuditRecord, AuditResult, Description, action_on_guards};
 use crate::commands::{attempt, drop_rosters};
-use crate::edit::Edit;
+use crate::edit::{Changes, Edit};
 use crate::limits;
 use crate::outcome::Outcome;
 use crate::permissions::{self, Permission};
@@ -118,9 +118,6 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
         None => Err(Cause::RequestTableFull { max: limits::REQUESTS_MAX }),
     }
 }
-
-/// Changes, and the previous state of each object.
-pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
 /// Executes the command if it stays within the caller's scope and needs no review.
 fn execute_guarded(state: &mut State, index: u64, entry: &Entry) -> (Result<Outcome, Rejection>, Changes) {

@@ -12,7 +12,6 @@ use tidegate_model::{
     Object, ObjectRef, Policy, Principal, Product, ProductId, Release, ReleaseId, Seed, Stored, StoredBody, Timestamp,
 };
 
-use crate::apply::Changes;
 use crate::fleet_limits::FleetLimitTable;
 use crate::index::Index;
 use crate::limits;
@@ -60,6 +59,9 @@ struct Slot {
     before: Option<Object>,
     after: Option<Object>,
 }
+
+/// Changes, and the previous state of each object.
+pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
 /// Whether a change increments the revision.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use thiserror::Error;
 use tidegate_model::{CatalogChange, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp};
 
-use crate::apply::{Applied, Changes, execute};
+use crate::apply::{Applied, execute};
 use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::changes::ChangeTable;
+use crate::edit::Changes;
 use crate::limits::{CONFIG_VERSION_MAX, VERSION_LEAP};
 use crate::outcome::Outcome;
 use crate::precautions::Precautions;

@@ -45,7 +45,7 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
         Verb::Withdraw { revert_to, revert_share, open_barrier } => {
             withdraw::withdraw(edit, &request, revert_to.as_ref(), *revert_share, *open_barrier)
         }
-        Verb::Complete => progress::complete(edit, &request),
+        Verb::Complete => progress::complete(edit, &request).map(|()| super::overtaken::end_behind(edit, &request.body().id)),
         Verb::Advance { domain } => advance::advance(edit, &request, domain.as_deref()),
         Verb::Approve { by, device: None } => consent::approve(edit, &request, by.as_ref()),
         Verb::Approve { device: Some(device), .. } => consent::consent(edit, &request, device),

@@ -104,6 +104,5 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     release.rollout.frozen_since = None;
     waitlist::take_over(edit, &release);
     edit.put(release, BumpRevision::Yes);
-    crate::commands::overtaken::end_behind(edit, &request.body().id);
     Ok(())
 }

@@ -5,8 +5,7 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use tidegate_platform::Io;
@@ -14,32 +13,19 @@ use tokio::io::{AsyncRead, ReadBuf};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-const UNKNOWN: u8 = 0;
-const HTTP1: u8 = 1;
-const HTTP2: u8 = 2;
-/// A TLS handshake on a plaintext listener.
-const TLS: u8 = 3;
-
 /// First byte of a TLS handshake. No request begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// The detected protocol.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SeenProtocol(Arc<AtomicU8>);
-
-impl SeenProtocol {
-    pub(crate) fn is_set(&self) -> bool {
-        self.0.load(Ordering::Acquire) != UNKNOWN
-    }
-
-    pub(crate) fn is_http2(&self) -> bool {
-        self.0.load(Ordering::Acquire) == HTTP2
-    }
-
-    pub(crate) fn is_tls(&self) -> bool {
-        self.0.load(Ordering::Acquire) == TLS
-    }
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    Http1,
+    Http2,
+    /// A TLS handshake on a plaintext listener.
+    Tls,
 }
+
+/// The detected protocol.
+type SeenProtocol = Arc<OnceLock<Protocol>>;
 
 /// A stream that inspects its first bytes.
 pub(crate) struct SniffedStream {
@@ -63,12 +49,11 @@ impl SniffedStream {
         let is_decided = is_complete || same < bytes.len();
         self.matched = (!is_decided).then_some(matched + same);
         if is_decided {
-            let protocol = match bytes.first() {
-                _ if is_complete => HTTP2,
-                Some(&TLS_HANDSHAKE) if matched == 0 => TLS,
-                _ => HTTP1,
-            };
-            self.protocol.0.store(protocol, Ordering::Release);
+            self.protocol.get_or_init(|| match bytes.first() {
+                _ if is_complete => Protocol::Http2,
+                Some(&TLS_HANDSHAKE) if matched == 0 => Protocol::Tls,
+                _ => Protocol::Http1,
+            });
         }
     }
 }
@@ -93,7 +78,7 @@ mod tests {
 
     /// Feeds the pieces one read at a time; true if the protocol is decided after them.
     fn is_detected_after(pieces: &[&[u8]]) -> bool {
-        protocol_after(pieces).is_set()
+        protocol_after(pieces).get().is_some()
     }
 
     fn protocol_after(pieces: &[&[u8]]) -> SeenProtocol {
@@ -114,9 +99,10 @@ mod tests {
         assert!(is_detected_after(&[b"GET / HTTP/1.1\r\n"]));
         assert!(is_detected_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]));
         assert!(is_detected_after(&[&[PREFACE, b"and frames".as_slice()].concat()]));
-        assert!(protocol_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]).is_http2());
-        assert!(!protocol_after(&[b"PRI * HTTP/2.0\r\n\r\nSN"]).is_http2());
-        assert!(protocol_after(&[b"\x16\x03\x01\x02"]).is_tls());
-        assert!(!protocol_after(&[b"P", b"\x16\x03"]).is_tls() && !protocol_after(&[b"GET"]).is_tls());
+        assert_eq!(protocol_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]).get(), Some(&Protocol::Http2));
+        assert_eq!(protocol_after(&[b"PRI * HTTP/2.0\r\n\r\nSN"]).get(), Some(&Protocol::Http1));
+        assert_eq!(protocol_after(&[b"\x16\x03\x01\x02"]).get(), Some(&Protocol::Tls));
+        assert_eq!(protocol_after(&[b"P", b"\x16\x03"]).get(), Some(&Protocol::Http1));
+        assert_eq!(protocol_after(&[b"GET"]).get(), Some(&Protocol::Http1));
     }
 }

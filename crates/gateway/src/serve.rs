@@ -21,7 +21,7 @@ use crate::client_certificates::Client;
 use crate::connection_tracker::{ConnectionTracker, Directive, TrackedConnection};
 use crate::gateway::Gateway;
 use crate::limits;
-use crate::preface::SniffedStream;
+use crate::preface::{Protocol, SniffedStream};
 use crate::prefetched_body;
 
 /// Starts the tasks of HTTP/2 streams through the spawning seam.
@@ -149,7 +149,7 @@ async fn connection(
             Directive::Serve => {}
             Directive::Close => return Poll::Ready(Ok(())),
             // A graceful shutdown needs a protocol.
-            Directive::Drain if !protocol.is_set() => return Poll::Ready(Ok(())),
+            Directive::Drain if protocol.get().is_none() => return Poll::Ready(Ok(())),
             Directive::Drain => {
                 if !std::mem::replace(&mut is_draining, true) {
                     connection.as_mut().graceful_shutdown();
@@ -157,16 +157,16 @@ async fn connection(
             }
         }
         let polled = connection.as_mut().poll(cx);
-        if !is_known && protocol.is_set() {
+        if !is_known && let Some(protocol) = protocol.get() {
             is_known = true;
-            if protocol.is_http2() {
+            if *protocol == Protocol::Http2 {
                 tracked.disable_idle_timeout();
             }
         }
         polled
     });
     let served = served.await;
-    if protocol.is_tls() {
+    if protocol.get() == Some(&Protocol::Tls) {
         gateway.warn_about_tls(peer);
     }
     if let Err(error) = served {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use http::header::CONTENT_TYPE;
 use http::uri::Authority;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use prometheus_client::registry::Registry;
 use tidegate_dialects::{Endpoint, Route};
@@ -38,9 +38,10 @@ use crate::problem::{HttpResult, Refusal};
 use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest};
 use crate::public_url::PublicUrl;
 use crate::request_origin::{FORWARDED_PREFIX, Listener, RequestOrigin, TokenSource};
+use crate::response::{JSON, head_only, of_type, respond};
 use crate::routes::{self, Page, Target, require_method};
 use crate::source::SnapshotSource;
-use crate::{check_batch, exposition, install_events, limits, pages, response};
+use crate::{check_batch, exposition, install_events, limits, pages};
 
 /// Gateway settings; see [`limits`] for what happens at each limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -301,7 +302,7 @@ impl Gateway {
                 let token = RequestOrigin { token, ..RequestOrigin::of(request, &self.listener) }.device_token();
                 self.downloads.handle(&self.check_service, parameters, request.method(), request.headers(), &token).await
             }
-            Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(response::head_only),
+            Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(head_only),
             Target::Page(page) => self.page(page, request.headers()),
             Target::Protocol(route) => {
                 self.handle_protocol(route, endpoint, request.uri().path().len() - parameters.len(), request).await
@@ -452,12 +453,14 @@ impl Gateway {
 
     fn page(&self, page: Page, headers: &HeaderMap) -> HttpResult {
         match page {
-            Page::Live => Ok(pages::live()),
-            Page::Ready => pages::ready(&self.check_service),
-            Page::Snapshot => pages::snapshot(&self.check_service),
-            Page::OpenApi => Ok(pages::open_api()),
+            Page::Live => Ok(of_type("text/plain; charset=utf-8", "ok\n")),
+            Page::Ready => pages::snapshot(&self.check_service, StatusCode::SERVICE_UNAVAILABLE),
+            Page::Snapshot => pages::snapshot(&self.check_service, StatusCode::OK),
+            Page::OpenApi => Ok(of_type(JSON, pages::OPEN_API)),
             Page::Metrics => Ok(exposition::page(&self.registry, headers)),
-            Page::Status => Ok(pages::json(self.overviews.current(self.check_service.source(), self.clock.boot()))),
+            Page::Status => {
+                Ok(respond(StatusCode::OK, JSON, self.overviews.current(self.check_service.source(), self.clock.boot())))
+            }
             Page::Dashboard => Ok(pages::dashboard()),
         }
     }

@@ -51,16 +51,8 @@ pub(crate) fn post<'a>(
     Ok(check_service.check(request, origin.device_token(), move |check| (check.reason, to_http(check, origin))))
 }
 
+/// Refuses JSON that nests beyond [`limits::BODY_DEPTH_MAX`], which no valid request does.
 pub(crate) fn require_shallow(body: &[u8]) -> Result<(), Refusal> {
-    if is_too_deep(body) {
-        let rule = format!("body must nest at most {} deep", limits::BODY_DEPTH_MAX);
-        return Err(Refusal::InvalidRequest { field: None, rule });
-    }
-    Ok(())
-}
-
-/// Whether JSON nests beyond [`limits::BODY_DEPTH_MAX`], which no valid request does.
-fn is_too_deep(body: &[u8]) -> bool {
     let mut depth = 0_usize;
     let mut bytes = body.iter();
     while let Some(byte) = bytes.next() {
@@ -71,10 +63,10 @@ fn is_too_deep(body: &[u8]) -> bool {
             _ => {} // Scalars and white space do not nest.
         }
         if depth > limits::BODY_DEPTH_MAX {
-            return true;
+            return Err(Refusal::malformed(format!("body must nest at most {} deep", limits::BODY_DEPTH_MAX)));
         }
     }
-    false
+    Ok(())
 }
 
 /// Skips to the closing quote of a string.

@@ -1,4 +1,4 @@
-//! Liveness, readiness, snapshot info and the dashboard.
+//! Readiness, snapshot info, the OpenAPI document and the dashboard.
 
 use bytes::Bytes;
 use http::header::{CONTENT_SECURITY_POLICY, HeaderName};
@@ -12,7 +12,7 @@ use crate::check_service::CheckService;
 use crate::problem::HttpResult;
 use crate::response::{JSON, of_type, respond};
 
-const OPEN_API: &str = include_str!("../assets/openapi.json");
+pub(crate) const OPEN_API: &str = include_str!("../assets/openapi.json");
 const DASHBOARD: &str = include_str!("../assets/dashboard.html");
 
 /// Describes the current snapshot.
@@ -32,22 +32,7 @@ struct SnapshotPage<'a> {
     node: &'a str,
 }
 
-/// `/livez`: the process runs.
-pub(crate) fn live() -> Response<Body> {
-    of_type("text/plain; charset=utf-8", "ok\n")
-}
-
-/// `/readyz`: 200 only while checks are decided, that is, while the snapshot is within its bound.
-pub(crate) fn ready(check_service: &CheckService) -> HttpResult {
-    snapshot_page(check_service, StatusCode::SERVICE_UNAVAILABLE)
-}
-
-/// `/v1/snapshot`: the same data, whether ready or not.
-pub(crate) fn snapshot(check_service: &CheckService) -> HttpResult {
-    snapshot_page(check_service, StatusCode::OK)
-}
-
-fn snapshot_page(check_service: &CheckService, if_unready: StatusCode) -> HttpResult {
+pub(crate) fn snapshot(check_service: &CheckService, if_unready: StatusCode) -> HttpResult {
     let info = check_service.snapshot_info().ok_or_else(|| check_service.not_ready())?;
     let page = to_json(&SnapshotPage {
         config_version: info.stamp.config_version,
@@ -63,11 +48,6 @@ fn snapshot_page(check_service: &CheckService, if_unready: StatusCode) -> HttpRe
     Ok(respond(if info.is_ready { StatusCode::OK } else { if_unready }, JSON, page))
 }
 
-/// `/openapi.json`.
-pub(crate) fn open_api() -> Response<Body> {
-    of_type(JSON, OPEN_API)
-}
-
 /// `/`: a self-contained page. Its script inserts data only as text, and may connect only to this node.
 pub(crate) fn dashboard() -> Response<Body> {
     let mut response = of_type("text/html; charset=utf-8", DASHBOARD);
@@ -77,11 +57,6 @@ pub(crate) fn dashboard() -> Response<Body> {
     headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
     headers.insert(HeaderName::from_static("x-content-type-options"), HeaderValue::from_static("nosniff"));
     response
-}
-
-/// An uncacheable JSON response.
-pub(crate) fn json(body: Bytes) -> Response<Body> {
-    respond(StatusCode::OK, JSON, body)
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Bytes {

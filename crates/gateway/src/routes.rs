@@ -24,8 +24,11 @@ pub(crate) enum Target {
 /// A small read-only response that needs no I/O.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Page {
+    /// The process runs.
     Live,
+    /// 200 only while checks are decided, that is, while the snapshot is within its bound.
     Ready,
+    /// The same data, whether ready or not.
     Snapshot,
     OpenApi,
     Metrics,

@@ -7,9 +7,7 @@ use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{Method, Response, StatusCode};
 use tidegate_check::limited;
 use tidegate_dialects::ddi::action::{self, FeedbackResult};
-use tidegate_dialects::ddi::{
-    self, Address, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
-};
+use tidegate_dialects::ddi::{self, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource};
 use tidegate_dialects::version_of;
 use tidegate_model::{DeviceKey, ProductId, Protocol};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
@@ -55,18 +53,15 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         return Ok(response);
     }
     let register = Register::new(handler, &product, &key, admission == Err(Discard::UnknownDevice));
-    let device = Device { handler, http, product, key, register, base: base(handler, http, &address), sleep_s };
+    // DDI clients need absolute links.
+    let base = [&http.origin(handler).base_url(), address.base].concat();
+    let device = Device { handler, http, product, key, register, base, sleep_s };
     let response = device.handle(address.resource).await?;
     Ok(if http.method == Method::HEAD { head_only(response) } else { response })
 }
 
 fn not_found(what: &str) -> Response<Body> {
     respond(StatusCode::NOT_FOUND, JSON, ddi::error("repo.entityNotFound", what))
-}
-
-/// The device's base URL. DDI clients need absolute links.
-fn base(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, address: &Address<'_>) -> String {
-    [&http.origin(handler).base_url(), address.base].concat()
 }
 
 /// One request of one device.

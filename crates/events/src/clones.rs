@@ -2,9 +2,8 @@
 //!
 //! Each node watches the checks that it receives, in memory. What it finds goes into registers, which `discards` writes.
 
-use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use prost::Message as _;
 use tidegate_model::identity::BOOT_ATTRIBUTE;
 use tidegate_model::{Span, Timestamp};
 use tidegate_proto::edge::v1::Sighting;
@@ -21,17 +20,16 @@ impl Events {
     /// The keys that several machines have used recently: `product`, `last_device` and `last_at_ms` of each.
     pub fn clones(&self) -> Vec<DiscardedReports> {
         let since_ms = self.replica.platform.clock.wall_ms() - DISCARDS_RECENT_MS;
-        let read = self.read_registers(|registers| {
-            Vec::from_iter(registers.with_prefix(CLONE_PREFIX).filter_map(|(_, value)| DiscardedReports::decode(value).ok()))
-        });
-        read.unwrap_or_default().into_iter().filter(|it| it.last_at_ms >= since_ms && !it.last_device.is_empty()).collect()
+        let clones = self.all_discards(CLONE_PREFIX).unwrap_or_default().into_iter().map(|(_, clone)| clone);
+        clones.filter(|it| it.last_at_ms >= since_ms && !it.last_device.is_empty()).collect()
     }
 
     /// Compares the boot id of an admitted check with the earlier ones of its device.
     pub(crate) fn watch_boot(&self, Sighting { product, device, attributes, checked_at_ms, .. }: &Sighting) {
         let Some((boot, at)) = attributes.get(BOOT_ATTRIBUTE).zip(checked_at_ms.map(Timestamp::from_millis)) else { return };
-        let sender = hash((product, device));
-        if !self.discards.boots.reveals_clone(sender, hash(boot), at) {
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let sender = hasher.hash_one((product, device));
+        if !self.discards.boots.reveals_clone(sender, hasher.hash_one(boot), at) {
             return;
         }
         let (key, now) = (format!("{CLONE_PREFIX}{product}/{}", sender % CLONE_REGISTERS_PER_PRODUCT), self.replica.now());
@@ -41,10 +39,4 @@ impl Events {
             self.discards.add_to(key, DiscardedReports { product, last_device, last_at_ms, ..DiscardedReports::default() });
         }
     }
-}
-
-fn hash(value: impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
 }

@@ -29,7 +29,7 @@ impl Events {
     }
 
     /// The registers with a prefix, and their keys.
-    fn all_discards(&self, prefix: &str) -> Result<Vec<(String, DiscardedReports)>> {
+    pub(crate) fn all_discards(&self, prefix: &str) -> Result<Vec<(String, DiscardedReports)>> {
         let decode = |(key, value): (String, bytes::Bytes)| Some((key, DiscardedReports::decode(value).ok()?));
         self.read_registers(|registers| registers.with_prefix(prefix).filter_map(decode).collect())
     }

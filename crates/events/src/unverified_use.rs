@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use prost::Message as _;
 use tidegate_machine::settings::RETENTION;
 use tidegate_model::{Product, ReleaseId, Timestamp};
 use tidegate_proto::peer::v1 as wire;
@@ -19,11 +18,9 @@ impl Events {
     /// The releases that such devices have run within the product's active window.
     pub fn unverified_use(&self, product: &Product, now: Timestamp) -> Result<BTreeSet<ReleaseId>> {
         let (prefix, window) = (format!("{USE_PREFIX}{}/", product.id), product.active_window.plus(UNVERIFIED_USE_REFRESH));
-        self.read_registers(|registers| {
-            let uses = registers.with_prefix(&prefix).filter_map(|(_, value)| DiscardedReports::decode(value).ok());
-            let recent = uses.filter(|it| now < Timestamp::from_millis(it.last_at_ms).plus(window));
-            recent.filter_map(|it| ReleaseId::new(&it.release).ok()).collect()
-        })
+        let uses = self.all_discards(&prefix)?.into_iter().map(|(_, it)| it);
+        let recent = uses.filter(|it| now < Timestamp::from_millis(it.last_at_ms).plus(window));
+        Ok(recent.filter_map(|it| ReleaseId::new(&it.release).ok()).collect())
     }
 
     /// Notes the releases that these discarded checks name.

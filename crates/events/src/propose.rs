@@ -193,11 +193,7 @@ impl Events {
             build_entries(batch, at, &published.state, health, &self.shed)
         });
         for (entry, extension, waiters) in entries {
-            let is_empty = entry.events.is_empty()
-                && entry.sightings.is_empty()
-                && entry.clearances.is_empty()
-                && entry.registers.is_empty()
-                && entry.removals.is_empty();
+            let is_empty = entry == codec::new_entry(at);
             let result = if is_empty { Ok(bytes::Bytes::new()) } else { self.propose_extended(&entry, &extension).await };
             waiters.respond(&result, entry.events.len());
         }

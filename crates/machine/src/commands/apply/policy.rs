@@ -33,26 +33,22 @@ pub(super) fn apply_edit(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> R
     if before != *wanted && without_limits(&before) == without_limits(wanted) {
         return Ok(());
     }
-    let state = release.rollout.state;
-    let is_legal = step_of(&release.rollout, Action::EditPolicy) != Step::No;
-    let has_fired = trigger_has_fired(edit, release);
-    // Before the trigger fires no stage has been reached.
-    if is_legal && has_fired {
-        check_reached(edit, release, &before, wanted)?;
-    }
-    if is_legal && has_fired && before.trigger != wanted.trigger {
-        return Err(immutable(wanted, "trigger".to_owned(), "has fired and may not change"));
-    }
-    if !is_legal {
+    if step_of(&release.rollout, Action::EditPolicy) == Step::No {
+        let state = release.rollout.state;
         return Err(Cause::IllegalTransition { release: release.id.clone(), action: Action::EditPolicy, state });
     }
-    if before.trigger != wanted.trigger && matches!(wanted.trigger, Trigger::After(_)) {
-        return Err(immutable(wanted, "trigger".to_owned(), "of a published release may not wait for another one"));
-    }
-    if has_fired {
-        adjust_rollout(edit, release, &before, wanted)
+    if trigger_has_fired(edit, release) {
+        check_reached(edit, release, &before, wanted)?;
+        if before.trigger != wanted.trigger {
+            return Err(immutable(wanted, "trigger".to_owned(), "has fired and may not change"));
+        }
+        adjust_rollout(edit, release, &before, wanted);
     } else {
-        reschedule(edit, release, &before, wanted)
+        // Before the trigger fires no stage has been reached.
+        if before.trigger != wanted.trigger && matches!(wanted.trigger, Trigger::After(_)) {
+            return Err(immutable(wanted, "trigger".to_owned(), "of a published release may not wait for another one"));
+        }
+        reschedule(edit, release, &before, wanted);
     }
     Ok(())
 }

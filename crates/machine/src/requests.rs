@@ -1,6 +1,6 @@
 //! The request table, which deduplicates retries by storing responses.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -43,9 +43,7 @@ pub struct RequestTable {
 
 /// The hash is never stored and affects no visible order, so it need not be stable.
 fn hash_of(principal: &Principal, request_id: &RequestId) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (principal.as_str(), request_id.as_str()).hash(&mut hasher);
-    hasher.finish()
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((principal.as_str(), request_id.as_str()))
 }
 
 impl RequestTable {

@@ -15,16 +15,15 @@ use crate::stages;
 /// Links the releases that the documents adopt.
 pub(super) fn adopt(edit: &mut Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     let adopted: Vec<&ReleaseSpec> = items.iter().filter_map(Item::new_release).filter(|spec| spec.adopt).collect();
-    let mut cohorts = BTreeMap::new();
+    // Recorded before any edge is written.
+    let mut former = BTreeMap::new();
     for spec in &adopted {
         if let Some(release) = edit.release(&spec.id) {
             let cohort = cohort_of(&release.body);
             let latest = edit.index().latest(&cohort).cloned();
-            cohorts.entry(cohort).or_insert(latest);
+            former.entry(cohort).or_insert(latest);
         }
     }
-    // Recorded before any edge is written.
-    let former: BTreeMap<CohortKey, Option<ReleaseId>> = cohorts;
     adopted.iter().for_each(|spec| complete(edit, spec));
     let edges = edges(edit, &adopted)?;
     for (from, to) in &edges {

@@ -1,6 +1,6 @@
 //! Triggers that wait for a release: all of them fire in one entry, once.
 
-use tidegate_model::{Object, ObjectRef, Release, ReleaseId, Rollout, RolloutState, Trigger};
+use tidegate_model::{ObjectRef, Policy, Release, ReleaseId, Rollout, RolloutState, Trigger};
 
 use super::StepContext;
 use crate::commands::transition;
@@ -46,12 +46,7 @@ fn flag(edit: &mut Edit, id: &ReleaseId, flag: &str) {
 /// Drafts without a flag whose trigger waits for this release, in the order of their creation.
 fn waiting(edit: &Edit, awaited: &ReleaseId) -> Vec<ReleaseId> {
     let name = ObjectRef::Release(awaited.clone());
-    let users = edit.index().users(&name);
-    let policies = users.filter_map(|user| match edit.get(user) {
-        Some(Object::Policy(policy)) => Some(policy),
-        // Other kinds refer to releases for other reasons.
-        _ => None,
-    });
+    let policies = edit.index().users(&name).filter_map(|user| edit.stored::<Policy>(user));
     let waits = |trigger: &Trigger| matches!(trigger, Trigger::After(release) if release == awaited);
     let releases = policies.filter(|policy| waits(&policy.body.trigger)).filter_map(|policy| edit.release(&policy.body.release));
     let is_waiting = |rollout: &Rollout| rollout.state == RolloutState::Draft && rollout.flag.is_none();

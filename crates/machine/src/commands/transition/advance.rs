@@ -6,7 +6,7 @@ use super::TransitionRequest;
 use crate::commands::stage_change::{self, PassedBy};
 use crate::edit::{BumpRevision, Edit};
 use crate::exclusions;
-use crate::lifecycle::Action;
+use crate::lifecycle::{Action, Step};
 use crate::rejection::Cause;
 use crate::stages::{self, SubStatus};
 
@@ -17,7 +17,7 @@ pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Opti
         check_listed(request, &policy.body, domain)?;
     }
     if request.body().rollout.state != RolloutState::Paused && waitlist::of(request.body(), &policy.body).is_some() {
-        let mut release = request.moved_on();
+        let mut release = request.moved(Step::Stays);
         crate::commands::waitlist::end(&mut release.rollout, &policy.body);
         edit.put(release, BumpRevision::Yes);
         return Ok(());
@@ -53,7 +53,7 @@ fn advance_stage(edit: &mut Edit, request: &TransitionRequest, policy: &Policy) 
         return Err(request.illegal(Action::Advance, format!("domain {value} has not passed: advance the domains")));
     }
     require_reason(request, stages::sub_status(release, edit.now))?;
-    let mut release = request.moved_on();
+    let mut release = request.moved(Step::Stays);
     stage_change::pass_stage(edit, &mut release, policy, PassedBy::Operator);
     edit.put(release, BumpRevision::Yes);
     Ok(())
@@ -74,7 +74,7 @@ fn advance_cell(edit: &mut Edit, request: &TransitionRequest, policy: &Policy, d
     {
         return Err(request.illegal(Action::Advance, exclusions::closed_by(domain, &holder)));
     }
-    let mut release = request.moved_on();
+    let mut release = request.moved(Step::Stays);
     if cell.state == CellState::Closed {
         stage_change::open_cell(edit, &mut release.rollout, domain);
     }

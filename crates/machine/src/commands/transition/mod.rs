@@ -105,11 +105,6 @@ impl TransitionRequest {
         release
     }
 
-    /// A copy of the release with the caller's reason.
-    fn moved_on(&self) -> Release {
-        self.moved(Step::Stays)
-    }
-
     /// The lifecycle allows the action, but a precondition fails.
     fn illegal(&self, action: Action, why: impl Into<Cow<'static, str>>) -> Cause {
         Cause::IllegalStep { release: self.body().id.clone(), step: action.as_str(), why: why.into() }

@@ -114,7 +114,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         known: counted.stage.known,
         cells,
         admitted: tidegate_model::roster::size(view.rollout()) as usize,
-        new_codes: new_codes(health, &view),
+        new_codes: health.new_codes(release).map(|(code, reported)| (code.to_owned(), reported.count)).collect(),
         next_at,
         waits: Vec::new(),
         held: counters.held,
@@ -243,10 +243,6 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
         StageProgress { name: stage.name.clone(), outcomes, excluded_percent }
     };
     (0..).zip(&view.policy.stages).map(stage).collect()
-}
-
-fn new_codes(health: &Health, view: &RolloutView<'_>) -> Vec<(String, u64)> {
-    health.new_codes(&view.release().id).map(|(code, reported)| (code.to_owned(), reported.count)).collect()
 }
 
 /// Why a gate paused the rollout. Lists the new problems that are not acknowledged.

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::sync::OnceLock;
 
 use tidegate_model::{
-    Catalog, Command, ControllerStep, Exposure, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction,
-    Stored, Timestamp, continuous, pacing, policy_of, waitlist,
+    Catalog, Command, ControllerStep, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction, Stored,
+    Timestamp, continuous, pacing, policy_of, waitlist,
 };
 
 /// A release with its effective policy.
@@ -109,9 +109,4 @@ impl<'a> RolloutView<'a> {
             step,
         })
     }
-}
-
-/// The soak of a `proven` exposure.
-pub(crate) fn soak_of(stage: &Stage) -> Option<Span> {
-    if let Exposure::Proven(proven) = stage.exposure { Some(proven.soak) } else { None }
 }

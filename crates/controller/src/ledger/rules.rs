@@ -29,7 +29,7 @@ use crate::event::Ending;
 use crate::fleet::{Fleet, Known};
 use crate::health::trial::{Baseline, Trial};
 use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX, LEASE_INTERVALS};
-use crate::rollout_view::{RolloutView, soak_of};
+use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
 use crate::{isolation, late, quota};
 
@@ -347,9 +347,9 @@ impl Rules {
         if is_sized_by_fleet && self.is_member(row) {
             emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
         }
-        let soak = soak_of(&self.stage).filter(|_| row.is_on_roster && self.timing.is_none());
-        if let Some((soak, since)) = soak.zip(row.trial.and_then(Trial::healthy_since)) {
-            emit(Entry::Proven, Period::from(end_of(since, soak)));
+        let healthy_since = row.trial.and_then(Trial::healthy_since).filter(|_| row.is_on_roster && self.timing.is_none());
+        if let (Exposure::Proven(proven), Some(since)) = (&self.stage.exposure, healthy_since) {
+            emit(Entry::Proven, Period::from(end_of(since, proven.soak)));
         }
     }
 

@@ -1,8 +1,8 @@
-//! Splits the controller's writes, so that each fits into a log entry however long its keys are.
+//! Builds and splits the controller's writes, so that each fits into a log entry however long its keys are.
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Command, DeviceKey, Document, HoldScope, HoldSpec, Spec};
+use tidegate_model::{Command, Delete, DeviceKey, Document, HoldId, HoldScope, HoldSpec, ObjectRef, Spec};
 
 use crate::limits::{ADMIT_KEYS_MAX, HOLDS_MAX, STEP_BYTES_MAX};
 
@@ -36,6 +36,14 @@ pub(crate) fn holds(holds: impl IntoIterator<Item = HoldSpec>) -> Vec<Command> {
         }
     }
     batches.into_iter().map(|(_, batch)| Command::Apply(batch)).collect()
+}
+
+pub(crate) fn apply_hold(spec: HoldSpec) -> Command {
+    Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
+}
+
+pub(crate) fn delete_hold(id: HoldId) -> Command {
+    Command::Delete(Delete { object: ObjectRef::Hold(id), expected_version: None })
 }
 
 fn hold_bytes(hold: &HoldSpec) -> usize {

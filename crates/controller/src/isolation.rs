@@ -5,17 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use tidegate_model::{
-    Catalog, Command, Digest, Document, Gate, HoldId, HoldKind, HoldScope, HoldSpec, Release, ReleaseId, Selector, Spec,
-    Timestamp,
+    Catalog, Command, Digest, Gate, HoldId, HoldKind, HoldScope, HoldSpec, Release, ReleaseId, Selector, Timestamp,
 };
 
 use crate::adaptive::Assessment;
-use crate::gate;
 use crate::gate_counts::{Counts, GateCounts, StageCounts, Tally};
 use crate::hold_origin::HoldOrigin;
 use crate::limits::{FALSE_ALARMS, ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
+use crate::{batch, gate};
 
 /// Keeps the ids of isolation holds adjacent, so that finding them reads no others. [`HoldOrigin`] decides what is one.
 const PREFIX: &str = "isolated-";
@@ -104,5 +103,5 @@ fn hold(release: &Release, attribute: &str, value: &str, tally: Tally, now: Time
             HoldKind::Safeguard,
         )
     };
-    Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
+    batch::apply_hold(spec)
 }

@@ -1,10 +1,9 @@
 //! Bundles whose files the cluster has lost: they are held, and the outage is no evidence against their releases.
 
 use tidegate_model::missing_files::{hold_id, is_held, required};
-use tidegate_model::{
-    Artifact, Bundle, Catalog, Command, Delete, Document, HoldKind, HoldScope, HoldSpec, ObjectRef, Spec, Timestamp,
-};
+use tidegate_model::{Artifact, Bundle, Catalog, Command, HoldKind, HoldScope, HoldSpec, Timestamp};
 
+use crate::batch;
 use crate::event::{Event, EventKind};
 use crate::health::{Attribution, Health};
 
@@ -24,7 +23,7 @@ pub fn missing_file_holds(catalog: &Catalog, presence: impl Fn(&Artifact) -> Opt
     let change = |bundle: &Bundle| {
         if is_held(catalog, &bundle.id) {
             let is_complete = required(bundle).all(|file| presence(file) == Some(FilePresence::Present));
-            is_complete.then(|| Command::Delete(Delete { object: ObjectRef::Hold(hold_id(&bundle.id)), expected_version: None }))
+            is_complete.then(|| batch::delete_hold(hold_id(&bundle.id)))
         } else {
             required(bundle).any(|file| presence(file) == Some(FilePresence::Missing)).then(|| hold(bundle))
         }
@@ -41,7 +40,7 @@ fn hold(bundle: &Bundle) -> Command {
         reason: format!("a file of bundle {} is missing: see `tidegate explain files-missing`", bundle.id),
         ..HoldSpec::new(hold_id(&bundle.id), bundle.product.clone(), HoldScope::Product, HoldKind::Freeze)
     };
-    Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
+    batch::apply_hold(spec)
 }
 
 impl Health {

@@ -3,8 +3,8 @@
 use tidegate_machine::State;
 use tidegate_model::limits::{SHED_HEARTBEATS_PERCENT, SHED_REPORTS_PERCENT};
 use tidegate_model::{
-    Catalog, Command, Delete, Digest, Document, Held, HeldCause, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ObjectBody as _,
-    ObjectRef, ProductId, Release, ReleaseId, RolloutState, Span, Spec, Timestamp,
+    Catalog, Command, Digest, Held, HeldCause, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ObjectBody as _, ProductId, Release,
+    ReleaseId, RolloutState, Span, Timestamp,
 };
 
 use crate::batch;
@@ -139,7 +139,7 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool, now: 
 
 /// Lifts a hold. It stays as an ended hold while [`awaits_resends_since`] or [`silence_limit`] needs it.
 fn lift(catalog: &Catalog, health: &Health, hold: &Hold, now: Timestamp) -> Option<Command> {
-    let delete = || Some(Command::Delete(Delete { object: ObjectRef::Hold(hold.id.clone()), expected_version: None }));
+    let delete = || Some(batch::delete_hold(hold.id.clone()));
     let Some(stored) = hold.release.as_ref().and_then(|id| catalog.releases().get(id)) else { return delete() };
     let (release, rollout) = (&stored.body, &stored.body.rollout);
     let is_active = rollout.state == RolloutState::Active;
@@ -156,7 +156,7 @@ fn lift(catalog: &Catalog, health: &Health, hold: &Hold, now: Timestamp) -> Opti
     hold.until.is_none().then(|| {
         let reason = if awaits_resends { AWAITS_RESENDS } else { EXTENDS_DEADLINE }.to_owned();
         let spec = HoldSpec { until: Some(now), reason, ..hold.wanted() };
-        Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
+        batch::apply_hold(spec)
     })
 }
 

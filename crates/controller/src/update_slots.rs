@@ -10,11 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use imbl::OrdMap;
 use tidegate_model::update_slots::{HOLD_PREFIX, hold_id, holders, limit};
 use tidegate_model::{
-    Catalog, Command, Delete, DeviceKey, Document, HoldId, HoldKind, HoldScope, HoldSpec, MaxUnavailable, ObjectRef, Policy,
-    Release, ReleaseId, Selector, Spec, Stored, Timestamp,
+    Catalog, Command, DeviceKey, HoldId, HoldKind, HoldScope, HoldSpec, MaxUnavailable, Policy, Release, ReleaseId, Selector,
+    Stored, Timestamp,
 };
 
 use self::holder::Holder;
+use crate::batch;
 use crate::diff::changed_keys;
 use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
@@ -80,7 +81,7 @@ impl UpdateSlots {
         let first = HoldId::new(&format!("{HOLD_PREFIX}0")).expect("letters, digits and dashes");
         let stored = catalog.holds().range(first..).take_while(|(id, _)| id.as_str().starts_with(HOLD_PREFIX));
         let unused = stored.filter(|(id, hold)| hold.body.until == Some(HOLD_PERIOD.1) && !self.cohorts.contains_key(*id));
-        commands.extend(unused.map(|(id, _)| delete(id)));
+        commands.extend(unused.map(|(id, _)| batch::delete_hold(id.clone())));
         commands
     }
 
@@ -170,7 +171,7 @@ fn devices(catalog: &Catalog, health: &Health, ledgers: &Ledgers, latest: &Relea
 
 fn store(hold: &HoldId, latest: &Release, limit: MaxUnavailable, devices: BTreeSet<DeviceKey>) -> Command {
     if devices.is_empty() {
-        return delete(hold);
+        return batch::delete_hold(hold.clone());
     }
     let scope = HoldScope::Selector(Selector { devices, ..Selector::default() });
     let spec = HoldSpec {
@@ -182,11 +183,7 @@ fn store(hold: &HoldId, latest: &Release, limit: MaxUnavailable, devices: BTreeS
         ),
         ..HoldSpec::new(hold.clone(), latest.product.clone(), scope, HoldKind::OptOut)
     };
-    Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
-}
-
-fn delete(hold: &HoldId) -> Command {
-    Command::Delete(Delete { object: ObjectRef::Hold(hold.clone()), expected_version: None })
+    batch::apply_hold(spec)
 }
 
 /// The holders that will not free their slots by themselves, and the number of all holders.

@@ -5,15 +5,16 @@ use tidegate_machine::settings::TRUST;
 use tidegate_machine::{Code, Impact, State, apply, may_use_reserve, preview};
 use tidegate_model::HoldKind::{Freeze, OptOut};
 use tidegate_model::{
-    Bundle, BundleState, Cohort, Command, Delete, DeviceKey, Document, Entry, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef,
-    Policy, Ppm, ReleaseId, ReleaseSpec, Rollout, RolloutState, SaltOrigin, Selector, Spec, Timestamp, Transition, TrustChange,
-    Verb,
+    Bundle, BundleState, Cohort, Command, Delete, DeviceKey, Document, Entry, Exposure, Gate, HoldId, HoldKind, HoldScope,
+    HoldSpec, ObjectRef, Policy, Ppm, ReleaseId, ReleaseSpec, Rollout, RolloutState, SaltOrigin, Selector, SequentialTest, Span,
+    Spec, Stage, Timestamp, Transition, TrustChange, Verb,
 };
 
 use crate::review::{escalations, put};
 use crate::team::Team;
 use crate::world::{
-    PUBLISH, START, WITHDRAW, bundle, cohort, cohort_id, document, entry, moves, os, release, release_id, transition,
+    PUBLISH, START, WITHDRAW, bundle, cohort, cohort_id, document, entry, moves, os, release, release_id, share, stage,
+    transition,
 };
 
 const ADVANCE: Verb = Verb::Advance { domain: None };
@@ -151,6 +152,26 @@ fn a_superseded_release_is_paused_at_once_and_still_passes_on_its_salt() {
     team.send("bob", approval).unwrap();
     assert_eq!([2, 4].map(|number| rollout(&team, number).state), [RolloutState::RolledBack, RolloutState::Active]);
     assert_eq!(rollout(&team, 4).salt_origin, SaltOrigin::Inherited(release_id(2)));
+}
+
+#[test]
+fn a_rollout_behind_a_newer_one_is_only_paused_until_its_end_is_approved() {
+    let sequential_test = Some(SequentialTest { tolerate: Ppm::new(10_000).unwrap(), stop: Ppm::new(100_000).unwrap() });
+    let gate = Gate { adaptive: true, continuous: true, sequential_test, deadline: Some(Span::from_secs(60)), ..Gate::default() };
+    let stages = [("canary", share(10)), ("all", Exposure::All)];
+    let stages = stages.map(|(name, exposure)| Stage { gate: Some(gate.clone()), ..stage(name, exposure) }).to_vec();
+    let policy = |number| put(Spec::Policy(Policy { stages: stages.clone(), ..Policy::implicit(release_id(number)) }));
+    let complete = Transition { reason: Some("urgent".to_owned()), ..Transition::new(release_id(4), Verb::Complete) };
+    let mut team = Team::under_review(Vec::new());
+    for number in [2, 4] {
+        team.send("ci", policy(number)).unwrap();
+        let approval = team.propose("alice", transition(number, PUBLISH));
+        team.send("bob", approval).unwrap();
+    }
+    let approval = team.propose("alice", Command::Transition(complete));
+    assert_eq!([2, 4].map(|number| rollout(&team, number).state), [RolloutState::Paused, RolloutState::Active]);
+    team.send("bob", approval).unwrap();
+    assert_eq!([2, 4].map(|number| rollout(&team, number).state), [RolloutState::RolledBack, RolloutState::Completed]);
 }
 
 #[test]

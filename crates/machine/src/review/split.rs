@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_model::withdrawal::{Withdrawal, rollback_since};
+use tidegate_model::withdrawal::{SUPERSEDED, Withdrawal, rollback_since};
 use tidegate_model::{
     Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, HoldKind, Object, ObjectRef, Ppm, Release,
     ReleaseId, Rollout, RolloutState, Stored, Verb, abridged_with_comma,
@@ -90,7 +90,8 @@ fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release
             roll_back(part, &mut withdrawn.body, reason);
             let [old, new] = [Arc::clone(before), Arc::new(withdrawn.clone())].map(Object::Release);
             // A superseding release inherits the salt and roster only from one that is still in progress.
-            let is_superseded = state != RolloutState::Completed && wanted.next != release.next;
+            let is_ended_behind = release.next.is_some() && wanted.rollout.reason == SUPERSEDED;
+            let is_superseded = state != RolloutState::Completed && (wanted.next != release.next || is_ended_behind);
             if !is_superseded && !widens(part, &old.reference(), Some(&old), Some(&new)) {
                 release = withdrawn.body;
             } else if state != RolloutState::Paused {

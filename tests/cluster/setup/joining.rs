@@ -222,6 +222,8 @@ async fn a_join_that_lost_its_response_keeps_its_id_and_doctor_finds_the_recover
         id = 2
         $ $(cat node) --address 10.0.0.3 --config-dir next --data-dir next/data > /dev/null 2>&1; grep -o 'id = [0-9]*' next/node.toml
         id = 3
+        $ cd $(dirname $(find . -name recovery.key)); tidegate context set own --endpoint https://10.0.0.1:7500 --ca ca.pem --token-file token
+        the current context is own
         $ tidegate doctor | grep -c 'move .*recovery.key'; mv $(find . -name recovery.key) safe; tidegate doctor | grep recovery | wc -l
         1
         0";

@@ -120,7 +120,8 @@ fn context(global: &Global, client: &Client, nodes: &[NodeProbe]) -> Option<Find
 
 /// Warns while the recovery key is where `init` has written it, on the first node.
 fn recovery_key(global: &Global) -> Option<Finding> {
-    let path = Some(Context::find(global.context.as_ref()?).ok()?.file("recovery.key")).filter(|path| path.exists())?;
+    let is_of_cluster = |context: &Context| global.endpoint.chunks(1).any(|endpoint| context.has_endpoints(endpoint));
+    let path = Context::all().into_iter().filter(is_of_cluster).map(|it| it.file("recovery.key")).find(|path| path.exists())?;
     let found = "it is still on this machine; if the machine is lost, a restore cannot decrypt the cluster's keys";
     Some(Finding::warning("recovery key", found, format!("move {} to a safe place", path.display())))
 }

@@ -37,7 +37,11 @@ pub async fn replay(client: &Client, output: Output, release: &ReleaseId, policy
     let known = client.known_devices(product, &DeviceFilter::default(), DEVICES_MAX, Consistency::Linearizable).await?;
     let devices: Vec<Sighting> = known.into_iter().filter_map(|device| sighting(product, device)).collect();
     let replayed = tidegate_simulator::replay(&policy, published_at, stored.body.rollout.salt, &devices, &events);
-    show(output, &replayed.map_err(|error| Failure::usage(error.to_string()))?, published_at);
+    let replayed = replayed.map_err(|error| Failure::usage(error.to_string()))?;
+    if replayed.stop.is_none() && stored.body.rollout.gate_failed {
+        note("warning: the real gate has failed. It also sees checks and metrics, but a replay has only the events so far");
+    }
+    show(output, &replayed, published_at);
     Ok(())
 }
 

@@ -51,7 +51,7 @@ pub enum Refusal {
     #[error("{0} was paused when it was superseded. To go back to it anyway, add --acknowledge")]
     Suspect(ReleaseId),
     #[error(
-        "{0} is still rolling out, so only its own canaries could go back to it. Choose an earlier version with --to, or first offer it to all: tidegate rollout complete {0} --reason TEXT"
+        "{0} is still rolling out, so only its own canaries could go back to it. Offer it to all with `tidegate rollout complete {0} --reason TEXT` and repeat the rollback, or name an earlier version with --to"
     )]
     RollingOut(ReleaseId),
     #[error("the gate of {0} has failed too. To go back further, roll that back with --version {0}")]

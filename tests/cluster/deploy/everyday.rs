@@ -239,7 +239,10 @@ async fn the_advice_leads_back_to_a_first_release_that_is_still_rolling_out() {
         site.run(&format!("deploy FILE --product new --version {version} --no-wait"), 0).await;
     }
     for command in ["rollback new --no-wait", "rollback new --to 1.0.0 --no-wait"] {
-        assert_has(&site.run(command, 1).await.1, &["tidegate rollout complete new-1.0.0 --reason TEXT"]);
+        assert_has(
+            &site.run(command, 1).await.1,
+            &["tidegate rollout complete new-1.0.0 --reason TEXT` and repeat the rollback"],
+        );
     }
     site.run("rollout complete new-1.0.0 --reason healthy", 0).await;
     site.run("rollback new --no-wait", 0).await;
@@ -254,4 +257,6 @@ async fn devices_that_stay_on_a_withdrawn_version_need_attention() {
     site.check("d1", "app-2.0.0").await;
     let is_named = || async { site.run("status", 0).await.0.contains("devices that installed it keep it").then_some(()) };
     wait::until("the status names the device", TIMEOUT, is_named).await;
+    site.run("rollout withdraw app-2.0.0 --revert", 0).await;
+    assert_eq!(status(&site).await.1, 1);
 }

@@ -141,9 +141,10 @@ impl Status<'_> {
             Cause::MetadataExpired => {
                 "Agents with --root install nothing, because the signed metadata has expired; `tidegate doctor` says how to renew it.".into()
             }
-            Cause::FilesNotSigned => {
-                "Agents with --root refuse it, because its files are not signed; run `tidegate bundle sign`, or withdraw it.".into()
-            }
+            Cause::FilesNotSigned => format!(
+                "Agents with --root refuse it, because its files are not signed; run `tidegate bundle sign VERSION --product {} --keys DIR`, or withdraw it.",
+                release.product
+            ),
             Cause::Overtaken => format!("It continues behind {id}, until that has finished. Devices that skip it are not counted."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
@@ -221,7 +222,9 @@ impl Status<'_> {
                 format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}{except}.")
             }
             None => {
-                format!("Withdrawn{because}; devices that installed it keep it until you revert them or publish a newer release.")
+                format!(
+                    "Withdrawn{because}; devices that installed it keep it until you revert them or they get a newer release."
+                )
             }
         }
     }

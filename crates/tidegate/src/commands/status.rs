@@ -152,8 +152,7 @@ fn shown_state(rollout: &RolloutSummary) -> &str {
 fn needs_attention(release: &Release, rollout: &RolloutSummary, is_installed: bool) -> bool {
     let has = |cause: Cause| has_cause(rollout, cause);
     match State::parse(&rollout.state) {
-        Some(State::Withdrawn) if release.next.is_none() && release.rollout.revert_to.is_none() => is_installed,
-        Some(State::Withdrawn) => has(Cause::RollbackIncomplete),
+        Some(State::Withdrawn) => is_installed && !has(Cause::Superseded) || has(Cause::RollbackIncomplete),
         // A freeze has a line of its own.
         _ if has(Cause::Frozen) && release.rollout.state != RolloutState::Paused => false,
         Some(State::Paused) => true,

@@ -261,7 +261,13 @@ impl Status<'_> {
         let is_in_trouble = self.release.linked
             && self.state() != State::Withdrawn
             && [Cause::GateFailed, Cause::Recalled, Cause::Failing, Cause::NoReports].into_iter().any(|cause| self.has(cause));
-        is_in_trouble.then(|| rollback::plan(self.catalog, self.release, rollback::Target::Default, false))?.err()
+        let plan = || rollback::plan(self.catalog, self.release, rollback::Target::Default, false);
+        (is_in_trouble || self.is_paused_for_rollback()).then(plan)?.err()
+    }
+
+    /// Whether a refused rollback has paused it, so that resuming it is not what the operator wants.
+    fn is_paused_for_rollback(&self) -> bool {
+        self.has(Cause::Paused) && self.release.rollout.reason == rollback::PAUSED_FOR_ROLLBACK
     }
 
     /// The slice that holds the rollout, if one does.

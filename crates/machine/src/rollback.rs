@@ -8,6 +8,9 @@ use tidegate_eligibility::{copies, copies_of_paused};
 use tidegate_model::withdrawal::{self, Withdrawal};
 use tidegate_model::{Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, is_recalled, version_of};
 
+/// The default reason of the pause with which a refused rollback stops its release.
+pub const PAUSED_FOR_ROLLBACK: &str = "a rollback was attempted";
+
 /// Where a rollback should lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target<'a> {

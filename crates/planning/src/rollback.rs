@@ -162,7 +162,10 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
             Some(Command::Batch(plan.releases.iter().filter(is_own).map(|id| transition(id, verb.clone())).collect()))
         }
         (Err(_), RolloutState::Completed) if !is_current => Some(transition(&release.id, Verb::Disable)),
-        (Err(_), RolloutState::Active | RolloutState::Completed) => Some(transition(&release.id, Verb::Pause)),
+        (Err(_), RolloutState::Active | RolloutState::Completed) => {
+            let reason = Some(reason.clone().unwrap_or_else(|| rollback::PAUSED_FOR_ROLLBACK.to_owned()));
+            Some(Command::Transition(Transition { reason, ..Transition::new(release.id.clone(), Verb::Pause) }))
+        }
         (Err(_), RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack) => None,
     };
     let mut notices = Vec::new();

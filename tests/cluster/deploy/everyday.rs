@@ -244,7 +244,9 @@ async fn the_advice_leads_back_to_a_first_release_that_is_still_rolling_out() {
             &["tidegate rollout complete new-1.0.0 --reason TEXT` and repeat the rollback"],
         );
     }
+    assert_has(&site.run("status new", 0).await.0, &["a rollback was attempted", "tidegate rollout complete new-1.0.0"]);
     site.run("rollout complete new-1.0.0 --reason healthy", 0).await;
+    assert_has(&site.run("status new", 0).await.0, &["Next: tidegate rollback new --version new-2.0.0"]);
     site.run("rollback new --no-wait", 0).await;
 }
 
@@ -259,4 +261,6 @@ async fn devices_that_stay_on_a_withdrawn_version_need_attention() {
     wait::until("the status names the device", TIMEOUT, is_named).await;
     site.run("rollout withdraw app-2.0.0 --revert", 0).await;
     assert_eq!(status(&site).await.1, 1);
+    site.run("deploy FILE --product app --version 3.0.0 --no-wait", 0).await;
+    assert_has(&site.run("status", 0).await.0, &["are offered app-1.0.0 or a newer release"]);
 }

@@ -86,6 +86,7 @@ impl Status<'_> {
             _ if self.has(Cause::RollbackIncomplete) => Some(Action::Undo),
             Cause::Completed if self.has(Cause::Failing) => Some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
+            Cause::Paused if self.is_paused_for_rollback() => Some(Action::Undo),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
             Cause::GateFailed | Cause::Recalled => {

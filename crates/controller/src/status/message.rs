@@ -219,7 +219,8 @@ impl Status<'_> {
                 };
                 let pin = self.conditions.iter().find(|condition| condition.cause == Cause::Pinned);
                 let except = pin.map(|pin| format!(", except those under override {}", self.object_id(pin))).unwrap_or_default();
-                format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}{except}.")
+                let newer = if self.release.next.as_ref().is_some_and(|next| next != to) { " or a newer release" } else { "" };
+                format!("Withdrawn{because}; {devices} that installed it are offered {to}{newer} {when}{except}.")
             }
             None => {
                 format!(

@@ -39,7 +39,9 @@ pub async fn replay(client: &Client, output: Output, release: &ReleaseId, policy
     let replayed = tidegate_simulator::replay(&policy, published_at, stored.body.rollout.salt, &devices, &events);
     let replayed = replayed.map_err(|error| Failure::usage(error.to_string()))?;
     if replayed.stop.is_none() && stored.body.rollout.gate_failed {
-        note("warning: the real gate has failed. It also sees checks and metrics, but a replay has only the events so far");
+        note(
+            "warning: the real gate has failed. It also sees checks and metrics; repeat the replay when more events have arrived",
+        );
     }
     show(output, &replayed, published_at);
     Ok(())

@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 
 use crate::limits;
 use crate::options::Endpoint;
-use crate::sniff::{Protocol, Sniffer};
+use crate::sniff::Sniffer;
 
 /// The connections, and the endpoint that last responded.
 pub(crate) struct Pool {
@@ -68,11 +68,13 @@ impl Pool {
     /// An explanation if the server uses another protocol, and so cannot have executed a call.
     pub(crate) fn protocol_mismatch(&self, pooled: usize) -> Option<String> {
         let PooledEndpoint { endpoint, sniffer, .. } = &self.endpoints[pooled];
-        match sniffer.protocol() {
-            Protocol::Nothing | Protocol::Http2 => None,
-            Protocol::Tls => Some(format!("the server requires TLS: use https://{}", endpoint.authority())),
-            Protocol::Http1 => Some("the server responded with HTTP/1, not gRPC: check the port".to_owned()),
-            Protocol::Other => Some("the server did not respond with HTTP/2: check the port".to_owned()),
+        match (*sniffer.first_byte())? {
+            // An HTTP/2 frame. The first one is short, so its length starts with 0.
+            0 => None,
+            // A TLS alert.
+            0x15 => Some(format!("the server requires TLS: use https://{}", endpoint.authority())),
+            b'H' => Some("the server responded with HTTP/1, not gRPC: check the port".to_owned()),
+            _ => Some("the server did not respond with HTTP/2: check the port".to_owned()),
         }
     }
 

@@ -2,54 +2,24 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll};
 
 use tidegate_platform::Io;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Protocol {
-    /// No byte received yet.
-    Nothing,
-    /// An HTTP/2 frame. The first one is short, so its length starts with 0.
-    Http2,
-    /// A TLS alert.
-    Tls,
-    Http1,
-    Other,
-}
-
-impl Protocol {
-    const ALL: [Self; 5] = [Self::Nothing, Self::Http2, Self::Tls, Self::Http1, Self::Other];
-
-    fn of(first_byte: u8) -> Self {
-        match first_byte {
-            0 => Self::Http2,
-            0x15 => Self::Tls,
-            b'H' => Self::Http1,
-            _ => Self::Other,
-        }
-    }
-}
-
-/// The protocol detected on the newest connection to an endpoint.
+/// The first byte received on the newest connection to an endpoint, if any.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sniffer(Arc<AtomicU8>);
+pub(crate) struct Sniffer(Arc<Mutex<Option<u8>>>);
 
 impl Sniffer {
-    pub(crate) fn protocol(&self) -> Protocol {
-        Protocol::ALL[usize::from(self.0.load(Ordering::Relaxed)) % Protocol::ALL.len()]
-    }
-
-    fn set(&self, protocol: Protocol) {
-        self.0.store(protocol as u8, Ordering::Relaxed);
+    pub(crate) fn first_byte(&self) -> MutexGuard<'_, Option<u8>> {
+        self.0.lock().expect("no panic happens under this lock")
     }
 
     /// Starts detection on a new connection.
     pub(crate) fn wrap(&self, io: Box<dyn Io>) -> SniffedStream {
-        self.set(Protocol::Nothing);
+        *self.first_byte() = None;
         SniffedStream { io, sniffer: Some(self.clone()) }
     }
 }
@@ -79,7 +49,7 @@ impl AsyncRead for SniffedStream {
         if let Some(first) = buffer.filled().get(before)
             && let Some(sniffer) = self.sniffer.take()
         {
-            sniffer.set(Protocol::of(*first));
+            *sniffer.first_byte() = Some(*first);
         }
         polled
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_model::RequestId;
-use tidegate_platform::{Backoff, Clock, Network, Platform, Random};
+use tidegate_platform::{Backoff, Clock, Network, Platform, Random, full_jitter};
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
@@ -108,7 +108,7 @@ impl Client {
 
     /// Exponential backoff with full jitter.
     fn retry_delay(&self, retries: u32) -> Duration {
-        jittered(Backoff::new(limits::PAUSE_FIRST, limits::PAUSE_MAX).delay(retries), self.inner.random.u64())
+        full_jitter(Backoff::new(limits::PAUSE_FIRST, limits::PAUSE_MAX).delay(retries), self.inner.random.u64())
     }
 
     /// Retries `send` until it succeeds, is definitely refused, or the deadline passes.
@@ -293,10 +293,4 @@ impl Progress<'_> {
 /// would return. The next attempt then resolves the name again.
 fn may_be_misdirected(status: &Status) -> bool {
     matches!(status.code(), Code::Unavailable | Code::Unauthenticated | Code::Unimplemented)
-}
-
-/// Full jitter: uniform between zero and `delay`.
-fn jittered(delay: Duration, random: u64) -> Duration {
-    let nanos = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
-    Duration::from_nanos(u64::try_from((u128::from(nanos) * u128::from(random)) >> 64).unwrap_or(0))
 }

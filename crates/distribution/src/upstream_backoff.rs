@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidegate_platform::Backoff;
+use tidegate_platform::{Backoff, full_jitter};
 
 use crate::limits::{
     BACKOFF_MAX, BACKOFF_MIN, LAGGING_AGE_TENTHS, LAGGING_STAY_MAX, LAGGING_STAY_MIN, OPEN_TIMEOUT_MAX, OPEN_TIMEOUT_MIN,
@@ -70,12 +70,6 @@ impl UpstreamBackoff {
         let ceiling = Backoff::new(BACKOFF_MIN, BACKOFF_MAX).delay(self.failures);
         full_jitter(ceiling, random)
     }
-}
-
-/// A uniform delay from zero to `ceiling`.
-fn full_jitter(ceiling: Duration, random: u64) -> Duration {
-    let nanos = u128::from(u64::try_from(ceiling.as_nanos()).unwrap_or(u64::MAX));
-    Duration::from_nanos(u64::try_from((nanos * u128::from(random)) >> 64).unwrap_or(0))
 }
 
 #[cfg(test)]

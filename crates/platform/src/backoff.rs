@@ -44,6 +44,13 @@ impl Backoff {
     }
 }
 
+/// A delay from zero to `ceiling`, in proportion to the uniform number `random`.
+#[must_use]
+pub fn full_jitter(ceiling: Duration, random: u64) -> Duration {
+    let nanos = u128::from(u64::try_from(ceiling.as_nanos()).unwrap_or(u64::MAX));
+    Duration::from_nanos(u64::try_from((nanos * u128::from(random)) >> 64).unwrap_or(0))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

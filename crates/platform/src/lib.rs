@@ -30,7 +30,7 @@ pub mod vfs;
 
 use std::sync::Arc;
 
-pub use backoff::Backoff;
+pub use backoff::{Backoff, full_jitter};
 pub use causes::causes;
 pub use clock::{BootTime, Clock, SystemClock};
 pub use connection_workers::ConnectionWorker;

@@ -148,12 +148,8 @@ pub enum NewEpochError {
 pub struct NewCluster {
     /// The only voter.
     pub node: u64,
-    /// The old epoch.
-    pub epoch_before: u64,
-    /// The new one.
+    /// The new epoch.
     pub epoch: u64,
-    /// The last config version of the source.
-    pub config_version_before: u64,
     /// The config version with which the new epoch begins.
     pub config_version: u64,
     /// Objects in the catalog.
@@ -411,9 +407,7 @@ fn write_epoch(
         .map_err(NewEpochError::Write)?;
     Ok(NewCluster {
         node: member.id,
-        epoch_before: state.epoch(),
         epoch: next.epoch(),
-        config_version_before: state.config_version(),
         config_version: next.config_version(),
         objects: next.catalog().len(),
         source: state.clone(),

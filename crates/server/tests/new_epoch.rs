@@ -143,7 +143,7 @@ async fn a_restored_cluster_has_higher_versions_and_rejects_old_nodes() {
     stop(running).await;
 
     let created = new_epoch::restore(&layout.config(1, "restored", 2), &Platform::system(), &path, Options::default()).unwrap();
-    assert_eq!((created.epoch_before, created.epoch, created.node), (1, 2, 1));
+    assert_eq!((created.source.epoch(), created.epoch, created.node), (1, 2, 1));
     let node = start(layout.config(1, "restored", 2)).await;
     ready(&node).await;
     let clients = Clients::to(&node).await;
@@ -208,7 +208,7 @@ async fn a_cluster_recovers_from_one_node_and_rejects_old_nodes() {
     assert_eq!(remains.log.members.len(), 3);
     let created =
         new_epoch::recover(&layout.config(3, "recovered", 2), &platform, &layout.data("n3"), Options::default()).unwrap();
-    assert_eq!((created.config_version_before, created.epoch), (last.config_version, 2));
+    assert_eq!((created.source.config_version(), created.epoch), (last.config_version, 2));
     assert_eq!(new_epoch::inspect(&platform, &layout.data("n3"), &mut drop).unwrap().0, remains, "the source is unchanged");
 
     let node = start(layout.config(3, "recovered", 2)).await;

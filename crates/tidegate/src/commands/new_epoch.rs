@@ -171,9 +171,9 @@ pub fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &N
     let inventory = Inventory::of(&cluster.source);
     let value = map([
         ("node", number(cluster.node)),
-        ("epoch_before", number(cluster.epoch_before)),
+        ("epoch_before", number(cluster.source.epoch())),
         ("epoch", number(cluster.epoch)),
-        ("config_version_before", number(cluster.config_version_before)),
+        ("config_version_before", number(cluster.source.config_version())),
         ("config_version", number(cluster.config_version)),
         ("objects", number(cluster.objects as u64)),
         ("files", number(cluster.files_copied as u64)),

@@ -162,7 +162,7 @@ impl Backends {
             purged_index: status.purged_index,
             members: status.members.iter().map(member_status_out).collect(),
             is_disk_low: status.is_disk_low,
-            clock_ahead_ms: status.clock_alarm.map(|alarm| alarm.ahead_ms),
+            clock_ahead_ms: status.clock_alarm_ms,
             config_version: published.state.config_version(),
             digest: published.snapshot.digest().to_string(),
             staleness_ms: self.replica.staleness().map(ceil_ms),

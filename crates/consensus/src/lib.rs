@@ -32,4 +32,4 @@ pub use recovery::Recovering;
 pub use rpc::{NotDelivered, RpcError, RpcHandler, RpcRejection, Target};
 pub use service::{Service, StartError, Starting};
 pub use settings::{Retention, Settings, SettingsError, Timing};
-pub use status::{ClockAlarm, Counters, Leadership, Member, MemberKind, MemberStatus, Presence, Role, SnapshotStatus, Status};
+pub use status::{Counters, Leadership, Member, MemberKind, MemberStatus, Presence, Role, SnapshotStatus, Status};

@@ -112,8 +112,9 @@ pub struct Status {
     pub members: Vec<MemberStatus>,
     /// The disk is so full that only emergency proposals are accepted.
     pub is_disk_low: bool,
-    /// This node's wall clock is too far from the others', see [`ClockAlarm`].
-    pub clock_alarm: Option<ClockAlarm>,
+    /// How far this node's wall clock is ahead of the reference (the leader's; on the leader, a majority's), if it is more than
+    /// [`CLOCK_SKEW_MAX`](tidegate_platform::limits::CLOCK_SKEW_MAX) off.
+    pub clock_alarm_ms: Option<i64>,
 }
 
 impl Status {
@@ -152,13 +153,6 @@ impl SnapshotStatus {
         let factor = if self.is_sending { SNAPSHOT_DEFERRAL_FACTOR } else { 1 };
         (self.bytes / SNAPSHOT_LOG_PART).max(bytes_min).saturating_mul(factor)
     }
-}
-
-/// A wall clock that is more than [`CLOCK_SKEW_MAX`](tidegate_platform::limits::CLOCK_SKEW_MAX) off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClockAlarm {
-    /// How far this node's wall clock is ahead of the reference (the leader's; on the leader, a majority's).
-    pub ahead_ms: i64,
 }
 
 /// The current leader and term.

@@ -205,7 +205,7 @@ mod tests {
             purged_index: 0,
             members: supported.iter().map(member).collect(),
             is_disk_low: false,
-            clock_alarm: None,
+            clock_alarm_ms: None,
         }
     }
 

@@ -124,7 +124,7 @@ mod tests {
             purged_index: 0,
             members: vec![member(1)],
             is_disk_low: false,
-            clock_alarm: None,
+            clock_alarm_ms: None,
         }
     }
 

@@ -37,7 +37,7 @@ const GAUGES: &[Definition] = &[
     ("tidegate_ready", "1 while the node serves checks", |s| s.replica.is_ready().into()),
     ("tidegate_diverged", "1 if this node's digest differs from the leader's", |s| s.replica.snapshots.has_diverged().into()),
     ("tidegate_disk_low", "1 while disk space is low and only emergency writes are accepted", |s| s.raft.is_disk_low.into()),
-    ("tidegate_clock_alarm", "1 while the clock skew exceeds its limit", |s| s.raft.clock_alarm.is_some().into()),
+    ("tidegate_clock_alarm", "1 while the clock skew exceeds its limit", |s| s.raft.clock_alarm_ms.is_some().into()),
     ("tidegate_objects", "Objects in the catalog", |s| s.state.catalog().len() as u64),
     ("tidegate_remembered_requests", "Results retained to deduplicate requests", |s| s.state.requests().len() as u64),
     ("tidegate_journal_lag", "Log entries whose history and audit rows are not written yet", |s| {

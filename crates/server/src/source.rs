@@ -207,8 +207,8 @@ impl SnapshotSource for Source {
         if status.is_disk_low {
             alarms.push("the disk is nearly full: only emergency writes are accepted".to_owned());
         }
-        if let Some(alarm) = status.clock_alarm {
-            alarms.push(format!("the wall clock is {} ms ahead of the cluster's", alarm.ahead_ms));
+        if let Some(ahead_ms) = status.clock_alarm_ms {
+            alarms.push(format!("the wall clock is {ahead_ms} ms ahead of the cluster's"));
         }
         let role = |id: u64, kind: MemberKind| match kind {
             MemberKind::Learner => "learner",

@@ -37,7 +37,7 @@ use crate::peer::route::Gate;
 use crate::recovery::{Recovering, Recovery};
 use crate::rpc::{NotDelivered, RpcError, RpcHandler, RpcRejection, Target};
 use crate::runtime::Runtime;
-use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, SnapshotStatus, Status};
+use crate::status::{Counters, Leadership, Member, Role, SnapshotStatus, Status};
 
 /// One running node. Held by the service, the handle and the node's own tasks.
 pub(crate) struct Core<Rt: Runtime> {
@@ -364,7 +364,7 @@ impl<Rt: Runtime> Core<Rt> {
                 purged_index: index(&m.purged),
                 members: self.records.statuses(m),
                 is_disk_low,
-                clock_alarm: self.freshness.clock_alarm_ms().map(|ahead_ms| ClockAlarm { ahead_ms }),
+                clock_alarm_ms: self.freshness.clock_alarm_ms(),
             }
         })
     }

@@ -64,7 +64,7 @@ impl Platform {
     #[must_use]
     pub fn system() -> Self {
         Self {
-            clock: Arc::new(SystemClock::new()),
+            clock: Arc::new(SystemClock),
             random: Arc::new(OsRandom),
             vfs: Arc::new(StdVfs),
             network: Arc::new(TcpNetwork),

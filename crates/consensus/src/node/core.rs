@@ -147,7 +147,7 @@ impl<Rt: Runtime> Core<Rt> {
         self.counters.proposals.increment();
         let _urgent = (priority == Priority::Emergency).then(|| self.peers.urgency.begin());
         match tokio::time::timeout_at(deadline, self.raft.client_write(Payload(payload))).await {
-            Ok(Ok(response)) => Ok(Proposed { index: response.log_id.index, response: response.data.0 }),
+            Ok(Ok(response)) => Ok(Proposed { index: response.log_id.index, response: response.data }),
             Ok(Err(RaftError::APIError(error))) => Err(match error {
                 // Refused before it was appended.
                 ClientWriteError::ForwardToLeader(forward) => ProposeError::NotLeader { leader: forward.leader_id },

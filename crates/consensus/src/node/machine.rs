@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use super::live_counters::LiveCounters;
 use super::snapshot::{Snapshot, SnapshotData, SnapshotFiles};
-use super::types::{ApplyResponse, Entry, LogId, Membership, SnapshotMeta, StoredMembership, Types};
+use super::types::{Entry, LogId, Membership, SnapshotMeta, StoredMembership, Types};
 use crate::application::{Application, Frozen, InstallError};
 use crate::limits::{APPLY_BATCH_BYTES_MAX, APPLY_BATCH_ENTRIES_MAX, APPLY_INLINE_BYTES_MAX};
 use crate::loading::Loading;
@@ -107,7 +107,7 @@ impl Machine {
         self.publish().await?;
         for (responder, response) in responders.into_iter().zip(responses) {
             if let Some(responder) = responder {
-                responder.send(ApplyResponse(response));
+                responder.send(response);
             }
         }
         Ok(())

@@ -19,7 +19,8 @@ pub(crate) struct Types<Rt>(PhantomData<fn() -> Rt>);
 
 impl<Rt: Runtime> RaftTypeConfig for Types<Rt> {
     type D = Payload;
-    type R = ApplyResponse;
+    /// The application's response; empty for blank and membership entries.
+    type R = Bytes;
     type NodeId = u64;
     type Node = Record;
     type Term = u64;
@@ -63,10 +64,6 @@ impl Record {
         Member { id, store_uuid, peer_addr, admin_addr, device_addr }
     }
 }
-
-/// The application's response; empty for blank and membership entries.
-#[derive(Debug)]
-pub(crate) struct ApplyResponse(pub(crate) Bytes);
 
 pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type CommittedLeaderId = <LeaderId as openraft::vote::RaftLeaderId>::Committed;

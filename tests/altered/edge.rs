@@ -8,7 +8,7 @@ use tidegate_client::{Endpoint, Options};
 use tidegate_edge::{Config, Edge};
 use tidegate_model::ProductId;
 use tidegate_platform::{Platform, TcpNetwork};
-use tidegate_process::{LogFormat, logging};
+use tidegate_process::{LogFormat, Process as _, logging};
 use tidegate_server::config::duration;
 use tokio::sync::oneshot;
 

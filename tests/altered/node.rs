@@ -4,7 +4,7 @@ use anyhow::{Context as _, bail};
 use tidegate_consensus::freshness::Sabotage as Freshness;
 use tidegate_model::Command;
 use tidegate_platform::Platform;
-use tidegate_process::logging;
+use tidegate_process::{Process as _, logging};
 use tidegate_replica::CommandVersions;
 use tidegate_replica::sabotage::Sabotage as Application;
 use tidegate_server::TestOverrides;

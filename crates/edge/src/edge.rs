@@ -190,11 +190,6 @@ impl Edge {
         Arc::clone(&self.shared.upstreams)
     }
 
-    /// Waits until a listener fails.
-    pub async fn failed(&mut self) -> ListenerFailure {
-        self.shell.failed().await
-    }
-
     /// Shuts down gracefully: becomes unready, drains running calls, writes the disk copy, and forwards the last sightings.
     pub async fn shutdown(self) {
         let drain = self.shared.config.drain;
@@ -210,8 +205,9 @@ impl Edge {
 impl Process for Edge {
     type Failure = ListenerFailure;
 
+    /// Waits until a listener fails.
     async fn failed(&mut self) -> ListenerFailure {
-        Self::failed(self).await
+        self.shell.failed().await
     }
 
     async fn shutdown(self) {

@@ -221,14 +221,6 @@ impl Node {
         self.services.peer_addr()
     }
 
-    /// Resolves when the node fails.
-    pub async fn failed(&mut self) -> Failure {
-        tokio::select! {
-            failure = self.services.failed() => failure,
-            failure = self.shell.failed() => Failure::Listener(failure),
-        }
-    }
-
     /// Becomes unready, transfers leadership, drains requests for at most `limits.drain`, and flushes the logs and the journal.
     /// Endless streams close right after the transfer; pending writes get [`WRITE_DRAIN_TIMEOUT`] more.
     pub async fn shutdown(self) {
@@ -280,8 +272,12 @@ fn console_options(config: &Config, address: SocketAddr) -> tidegate_console::Op
 impl Process for Node {
     type Failure = Failure;
 
+    /// Resolves when the node fails.
     async fn failed(&mut self) -> Failure {
-        Self::failed(self).await
+        tokio::select! {
+            failure = self.services.failed() => failure,
+            failure = self.shell.failed() => Failure::Listener(failure),
+        }
     }
 
     async fn shutdown(self) {

@@ -1,6 +1,5 @@
 //! Starts and stops an edge.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
@@ -30,8 +29,6 @@ use crate::{admin, guard_copy, networks};
 /// A running edge.
 pub struct Edge {
     shared: Arc<Shared>,
-    device_addr: SocketAddr,
-    admin_addr: SocketAddr,
     networks: Arc<Networks>,
     shell: Supervisor,
     _lock: Arc<dyn VfsFile>,
@@ -98,7 +95,7 @@ impl Edge {
             shared.snapshots.replace(verified.clone(), Snapshot::of(&verified.catalog, verified.stamp));
         }
         let shell = Supervisor::new(Arc::clone(&shared.platform.spawner));
-        let edge = Self { shared, device_addr, admin_addr, networks, shell, _lock: lock };
+        let edge = Self { shared, networks, shell, _lock: lock };
         edge.serve(listeners, registry, cup_keys);
         edge.follow(alter(replica), copy, upstream);
         let status = status_addr.map(tracing::field::display);
@@ -158,18 +155,6 @@ impl Edge {
         spawner.spawn("event delivery", Box::pin(Arc::clone(reports).deliver(self.shell.stopping())));
         spawner.spawn("monitoring", Box::pin(crate::monitoring::run(Arc::clone(shared), self.shell.stopping())));
         spawner.spawn("sightings", Box::pin(forward_sightings(Arc::clone(shared), self.shell.stopping())));
-    }
-
-    /// Where devices are served.
-    #[must_use]
-    pub fn device_addr(&self) -> SocketAddr {
-        self.device_addr
-    }
-
-    /// Where downstream edges are served.
-    #[must_use]
-    pub fn admin_addr(&self) -> SocketAddr {
-        self.admin_addr
     }
 
     /// Reloads the listeners' certificates for new connections. An unusable one is logged, and the old one stays.

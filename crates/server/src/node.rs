@@ -215,12 +215,6 @@ impl Node {
         }
     }
 
-    /// The address of the peer listener.
-    #[must_use]
-    pub fn peer_addr(&self) -> SocketAddr {
-        self.services.peer_addr()
-    }
-
     /// Becomes unready, transfers leadership, drains requests for at most `limits.drain`, and flushes the logs and the journal.
     /// Endless streams close right after the transfer; pending writes get [`WRITE_DRAIN_TIMEOUT`] more.
     pub async fn shutdown(self) {

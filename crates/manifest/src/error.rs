@@ -32,12 +32,6 @@ pub struct ManifestError {
 }
 
 impl ManifestError {
-    /// The error without its location.
-    #[must_use]
-    pub fn invalid(&self) -> Invalid {
-        Invalid::new(self.field.clone(), &self.value, self.rule.clone())
-    }
-
     /// True for an unknown field name, as opposed to an invalid value.
     #[must_use]
     pub fn is_unknown_field(&self) -> bool {

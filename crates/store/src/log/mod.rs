@@ -233,12 +233,6 @@ impl Log {
         self.shared().lock().view.last_beyond(upto, bytes)
     }
 
-    /// The largest entry payload that this log takes, in bytes.
-    #[must_use]
-    pub fn entry_bytes_max(&self) -> usize {
-        self.shared().entry_bytes_max
-    }
-
     fn shared(&self) -> &Shared {
         &self.guard.shared
     }

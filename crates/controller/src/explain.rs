@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use tidegate_machine::{ReasonCode, State, SubStatus, sub_status};
+use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutState, Selector, Stage, StageState, Timestamp};
 
 use crate::device_reports::DeviceReports;
@@ -25,8 +25,6 @@ use crate::{isolation, judge, quota};
 pub struct Progress {
     /// Lifecycle state.
     pub state: RolloutState,
-    /// What it is doing; only while ACTIVE.
-    pub sub_status: Option<SubStatus>,
     /// Name of the stage that it is in.
     pub stage: Option<String>,
     /// Counts for the entire stage.
@@ -107,7 +105,6 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     let status = statuses.of(view.release(), Some(&counters));
     let mut progress = Progress {
         state: view.rollout().state,
-        sub_status: sub_status(view.release(), now),
         stage: view.stage().map(|stage| stage.name.clone()),
         counts: counted.stage.outcomes(),
         verdict: verdict_of(None),

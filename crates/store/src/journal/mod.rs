@@ -30,20 +30,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use self::location::{Directory, JournalLocation, Memory};
 use self::opened::{Check, JournalSize, Opened};
 use self::table::{Table, TableError};
-use crate::limits::{PURGE_SLICE_MAX, ROW_BYTES_MAX, ROW_TEXT_BYTES_MAX, ROWS_PER_APPEND_MAX, SCAN_ROWS_MAX};
+use crate::limits::{ROW_BYTES_MAX, ROW_TEXT_BYTES_MAX, ROWS_PER_APPEND_MAX, SCAN_ROWS_MAX};
 
 pub use keys::RowKey;
 pub use query::{Query, Row, Rows};
 pub use table::Order;
-
-/// What a purge step did.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Purged {
-    /// Records removed.
-    pub records: u64,
-    /// Whether all requested records are purged.
-    pub is_done: bool,
-}
 
 /// A journal error. It must never fail apply.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -235,12 +226,12 @@ impl Journal {
     }
 
     /// Removes up to `limits::PURGE_SLICE_MAX` of the oldest audit records up to `index`. The caller must have exported them.
+    /// Returns how many were removed.
     ///
     /// # Errors
     /// `Unusable`.
-    pub fn purge_audit(&self, index: u64) -> Result<Purged, JournalError> {
-        let records = self.write(|opened| opened.purge_audit(index))?;
-        Ok(Purged { records, is_done: records < PURGE_SLICE_MAX as u64 })
+    pub fn purge_audit(&self, index: u64) -> Result<u64, JournalError> {
+        self.write(|opened| opened.purge_audit(index))
     }
 
     /// Removes all rows but the last from the history of distinct objects, each named by its kind and id.

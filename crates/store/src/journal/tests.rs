@@ -14,7 +14,7 @@ use super::opened::{META_FORMAT, meta_key};
 use super::sled_table::wait_until_free;
 use super::table::{MemTable, Pair};
 use super::*;
-use crate::limits::{HISTORY_VERSIONS_MAX, JOURNAL_LOCK_TRIES, PACK_BYTES_MAX, ROW_PART_BYTES};
+use crate::limits::{HISTORY_VERSIONS_MAX, JOURNAL_LOCK_TRIES, PACK_BYTES_MAX, PURGE_SLICE_MAX, ROW_PART_BYTES};
 
 fn history(id: &str, version: u64, index: u64, body: &[u8]) -> Row {
     let key = RowKey::History { kind: "Release".to_owned(), id: id.to_owned(), version, index };
@@ -314,8 +314,8 @@ fn the_audit_is_purged_in_slices_from_the_oldest() {
             journal.append(index, &rows(index)).unwrap();
         }
         let first = journal.purge_audit(6).unwrap();
-        assert_eq!(first, Purged { records: PURGE_SLICE_MAX as u64, is_done: false });
-        assert_eq!(journal.purge_audit(6).unwrap(), Purged { records: 6_000 - PURGE_SLICE_MAX as u64, is_done: true });
+        assert_eq!(first, PURGE_SLICE_MAX as u64);
+        assert_eq!(journal.purge_audit(6).unwrap(), 6_000 - PURGE_SLICE_MAX as u64);
         assert_eq!(journal.audit_records(), 4_000);
         assert_eq!(indexes(journal, &Query { limit: 1, ..all_audit() }), [7]);
     });

@@ -340,18 +340,24 @@ impl<'c> Device<'c> {
     fn way_back(&self) -> Option<(Linked<'c>, Linked<'c>, bool)> {
         let placed = |device: &Self| device.position()?.0;
         let own = |release: Linked<'c>| self.of_bundle(release.body.bundle.as_str());
-        let in_parent = |from: Linked<'c>| own(self.in_parent()?.revert_target(from)?).filter(|_| own(from).is_none());
+        let across = |from: Linked<'c>, is_repair| {
+            let other = self.in_cohort(&from.body.cohort);
+            let is_linked = other.linked().iter().any(|release| release.body.id == from.body.id);
+            Some((from, own(other.revert_target(from)?).filter(|_| is_linked && own(from).is_none())?, is_repair))
+        };
+        let all = || self.catalog.releases().values().map(|stored| &**stored).filter(|it| it.body.product == self.product.id);
         let repair = || {
             let id = self.request.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?;
-            let named = |device: &Self| device.linked().into_iter().find(|release| release.body.id.as_str() == id);
-            match named(self) {
+            match self.linked().into_iter().find(|release| release.body.id.as_str() == id) {
                 Some(from) => Some((from, self.revert_target(from)?, true)),
-                None => named(&self.in_parent()?).and_then(|from| Some((from, in_parent(from)?, true))),
+                None => across(all().find(|release| release.body.id.as_str() == id)?, true),
             }
         };
         match placed(self) {
             Some(from) => self.next(from).and_then(|_| repair()).or_else(|| Some((from, self.revert_target(from)?, false))),
-            None => repair().or_else(|| placed(&self.in_parent()?).and_then(|from| Some((from, in_parent(from)?, false)))),
+            None => repair()
+                .or_else(|| across(placed(&self.in_parent()?)?, false))
+                .or_else(|| all().filter(|it| self.reports(&it.body)).find_map(|from| across(from, false))),
         }
     }
 

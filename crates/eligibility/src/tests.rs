@@ -8,6 +8,7 @@ mod golden_graph;
 mod golden_holds;
 mod golden_phased;
 mod membership;
+mod moved;
 mod natural;
 mod patching;
 mod properties_exposure;

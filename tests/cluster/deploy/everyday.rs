@@ -1,6 +1,6 @@
 //! `status`, `promote` and `freeze`, which need no release ID.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::{fleet, wait};
 
@@ -35,6 +35,36 @@ async fn a_device_counts_in_the_cohort_that_it_has_moved_to() {
     site.introduce(&ACTIVE).await;
     site.cluster.apply("- {kind: cohort, id: beta, product: app}\n- {kind: device, id: d1, product: app, cohort: beta}").await;
     assert_eq!(status(&site).await.0, ["stable 1.0.0 COMPLETED 4", "beta 1.0.0 null 1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_reaches_a_moved_device_and_counts_no_new_one() {
+    let site = Site::start("").await;
+    let cohorts = "- {kind: cohort, id: stable, product: app, entry_release: app-1.0.0}
+- {kind: cohort, id: beta, product: app}
+- {kind: release, id: first, product: app, cohort: beta, bundle: app-1.0.0, version: 1.0.0, adopt: completed}";
+    site.cluster.apply(cohorts).await;
+    site.run(&format!("{DEPLOY} --cohort stable --no-wait"), 0).await;
+    site.run("rollout complete app-2.0.0 --reason test", 0).await;
+    let offer = async |device: &str, version: &str| {
+        let request = json!({"product": "app", "device": device, "version": version});
+        site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body["target_release"].clone()
+    };
+    let await_count = async |count: &str| {
+        let is_counted = || async { site.run("rollback app --cohort stable --dry-run", 0).await.1.contains(count).then_some(()) };
+        wait::until(count, TIMEOUT, is_counted).await;
+    };
+    site.report("d1", "succeeded").await;
+    offer("d1", "2.0.0").await;
+    site.cluster.apply("{kind: device, id: d1, product: app, cohort: beta}").await;
+    await_count("0 of 1 device back, 1 pending").await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    fleet::catch_up(&site.cluster).await;
+    assert_eq!(offer("new", "").await, "app-1.0.0");
+    offer("new", "1.0.0").await;
+    assert_eq!(offer("d1", "2.0.0").await, "first");
+    assert_eq!(offer("d1", "1.0.0").await, Value::Null);
+    await_count("1 of 1 device back").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

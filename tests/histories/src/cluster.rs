@@ -175,7 +175,14 @@ impl Cluster {
         let response = Server::healthy(&self.snapshot).respond(device, self.now);
         let is_copy = |release: &Option<String>| release.as_ref().is_some_and(|id| id.contains('@'));
         let follows_split = |offer: &Offer| offer.is_revert && is_copy(&offer.release) && !is_copy(&device.installed_from);
+        let cohort = |id: &Option<String>| Some(&self.state.catalog().releases().get(id.as_deref()?)?.body.cohort);
+        let follows_move = |offer: &Offer| {
+            offer.is_revert
+                && !is_copy(&offer.release)
+                && cohort(&device.installed_from).is_some_and(|it| Some(it) != cohort(&offer.release))
+        };
         let is_planted = self.fault == Some(Fault::RevertMissesSplit) && response.offer().is_some_and(follows_split)
+            || self.fault == Some(Fault::RollbackMissesMoved) && response.offer().is_some_and(follows_move)
             || self.fault == Some(Fault::RollbackSkipsBroken)
                 && device.unhealthy.is_some()
                 && response.offer().is_some_and(|it| it.is_revert);

@@ -18,6 +18,8 @@ pub enum Fault {
     ResumeSkipsReview,
     /// A revert misses the devices whose environment was split off during the rollout
     RevertMissesSplit,
+    /// A rollback misses the devices that were moved to another ring
+    RollbackMissesMoved,
     /// A rollback misses the devices that the release has broken
     RollbackSkipsBroken,
     /// The controller takes every Prometheus query to hold

@@ -26,7 +26,8 @@ pub enum Property {
     Permissions,
     /// A revert reaches the devices that got the release, also if their environment has its own cohort by now.
     Reverts,
-    /// A rollback offers the announced version to all devices that installed the release or were broken by it, also during a freeze.
+    /// A rollback offers the announced version to all devices that installed the release or were broken by it, also during a freeze
+    /// or after a move.
     Rollbacks,
     /// No more healthy devices update at a time than `max_unavailable` allows, and each gets its turn.
     Capacity,
@@ -283,8 +284,13 @@ impl Oracle {
         let journal = &self.journal;
         let has = device.unhealthy.as_ref().map(|(release, _)| release).or(device.installed_from.as_ref());
         let can_install = |target: &Released| target.version != to || target.build.has_arm_file || !device.is_arm;
+        let cohort = journal.cohort_of(device);
+        // Every ring has the first version. Only these two never get copies of another's releases.
+        let follows_move = to == Version::default()
+            && [Ring::Beta, Ring::Stable].iter().any(|ring| ring.name() == cohort)
+            && !journal.releases.iter().any(|own| own.cohort == cohort && own.version == bad.version);
         let is_owed = has.is_some_and(|id| id.split('@').next() == Some(&bad.id))
-            && journal.cohort_of(device) == bad.cohort
+            && (cohort == bad.cohort || follows_move)
             && !journal.is_pinned(device)
             && !journal.freezes.iter().any(|freeze| freeze.only == Some(to) && journal.covers(freeze, device))
             && journal.releases.iter().all(can_install);

@@ -57,6 +57,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (209, Fault::OffersWhileBlind, Property::FailsClosed),
         (10, Fault::ResumeSkipsReview, Property::Permissions),
         (61, Fault::RevertMissesSplit, Property::Rollbacks),
+        (791, Fault::RollbackMissesMoved, Property::Rollbacks),
         (19, Fault::RollbackSkipsBroken, Property::Rollbacks),
         (3, Fault::QueriesAlwaysHold, Property::Pacing),
         (2, Fault::NoUpdateSlots, Property::Capacity),

@@ -72,7 +72,7 @@ struct Subject {
     own: BTreeSet<ReleaseId>,
     /// Those, and the releases that go back with them.
     releases: BTreeSet<ReleaseId>,
-    /// The revert targets of those.
+    /// The revert targets of those, and their bundles' releases in other cohorts, to which moved devices go back.
     targets: BTreeSet<ReleaseId>,
     /// `None` for a plain revert, whose time is not stored.
     since: Option<Timestamp>,
@@ -122,9 +122,9 @@ impl Return {
             (Self::Blocked, Some(Reason::UpToDateOverride | Reason::OfferOverride)) => {
                 Some("is pinned by an override, and goes back once that is deleted")
             }
-            (Self::Blocked, Some(Reason::PositionUnknown | Reason::NoReleases | Reason::NoCohort)) => {
-                Some("is in a cohort that lacks this release; move it back, or give it an override that allows a lower version")
-            }
+            (Self::Blocked, Some(Reason::PositionUnknown | Reason::NoReleases | Reason::NoCohort)) => Some(
+                "is in a cohort that lacks the old version; move it back, or give it an override that allows a lower version",
+            ),
             _ => self.obstacle(),
         }
     }
@@ -138,7 +138,11 @@ impl RollbackScan {
         let bad = &catalog.releases().get(bad)?.body;
         let own = copies(catalog, &bad.id).into_iter().chain([bad.id.clone()]).collect();
         let releases: BTreeSet<_> = releases.iter().flat_map(|id| copies(catalog, id)).chain(releases.iter().cloned()).collect();
-        let targets = releases.iter().filter_map(|id| catalog.releases().get(id)?.body.rollout.revert_to.clone()).collect();
+        let release = |id| catalog.releases().get(id).map(|stored| &stored.body);
+        let own_targets = Vec::from_iter(releases.iter().filter_map(|id| release(release(id)?.rollout.revert_to.as_ref()?)));
+        let is_target =
+            |it: &&Release| own_targets.iter().any(|to| to.bundle == it.bundle && (to.id == it.id || to.cohort != it.cohort));
+        let targets = catalog.releases().values().map(|stored| &stored.body).filter(is_target).map(|it| it.id.clone()).collect();
         let (cursor, since) = (Cursor::new([bad.product.clone()]), withdrawal::rollback_since(&bad.rollout));
         let subject =
             Subject { patience: withdrawal::patience(catalog, bad), snapshot, own, releases, targets, since, is_signed };
@@ -198,7 +202,7 @@ impl Subject {
         let was_sent_back =
             seen.runs.as_ref().is_some_and(|runs| self.targets.contains(runs) && seen.offer_of(runs).is_some_and(is_since));
         let was_sent_back =
-            was_sent_back && seen.history.previous.as_ref().is_none_or(|previous| self.releases.contains(previous));
+            was_sent_back && seen.history.previous.as_ref().is_some_and(|previous| self.releases.contains(previous));
         if bad.is_none() && trials.is_empty() && !was_sent_back {
             return None;
         }

@@ -1,4 +1,5 @@
-//! Finds software by the text that a device reports, where the order of versions cannot: code names, commit hashes and build IDs.
+//! Finds software by the text that a device reports, where the order of a cohort's versions cannot: code names, commit hashes, build
+//! IDs, and the reverted releases of other cohorts.
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::hardware::parameter;
@@ -9,13 +10,15 @@ use tidegate_model::{BundleId, CohortId, Created, ReleaseId, Scheme};
 use crate::compiled::{BundleView, ReleaseView};
 use crate::version::is_plain;
 
-/// Empty for a product with plain versions, whose checks then skip it.
+/// Empty for a product with plain versions and no reverts, whose checks then skip it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct VersionNames {
     /// Published releases by cohort and name.
     releases: OrdMap<CohortId, OrdMap<String, OrdSet<ReleaseId>>>,
     /// Bundles by version, in publication order.
     bundles: OrdMap<String, OrdSet<(Created, BundleId)>>,
+    /// Releases with a revert target by version, sorted. Iterating over an `OrdSet` would allocate.
+    reverted: OrdMap<String, Vec<ReleaseId>>,
 }
 
 impl VersionNames {
@@ -31,8 +34,21 @@ impl VersionNames {
         with_key(reported, |key| self.bundles.get(key))?.get_min()
     }
 
+    /// The releases of this version that have a revert target.
+    pub(crate) fn reverted(&self, reported: &str) -> &[ReleaseId] {
+        with_key(reported, |key| self.reverted.get(key)).map_or(&[], Vec::as_slice)
+    }
+
     /// Adds a release, or removes one that was added.
     pub(crate) fn set_release(&mut self, view: &ReleaseView, is_present: bool) {
+        if let Some(text) = view.version_text().filter(|_| view.release().rollout.revert_to.is_some()) {
+            let key = key_of(text.as_str());
+            let mut ids = self.reverted.remove(&key).unwrap_or_default();
+            ids.retain(|id| id != view.id());
+            ids.extend(is_present.then(|| view.id().clone()));
+            ids.sort();
+            self.reverted.extend((!ids.is_empty()).then_some((key, ids)));
+        }
         let files = view.bundle.iter().flat_map(|bundle| &bundle.bundle().artifacts);
         let own =
             view.version_text().map(|text| text.as_str()).filter(|it| view.scheme == Scheme::Natural && !is_plain(bare(it)));

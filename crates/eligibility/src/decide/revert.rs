@@ -52,7 +52,7 @@ pub(super) fn from<'s>(
 #[inline]
 fn way<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
     let Some(current) = context.place.current.map(|node| context.node(node)) else {
-        return repair(context).or_else(|| from_parent(context));
+        return repair(context).or_else(|| from_parent(context)).or_else(|| after_move(context));
     };
     // Nothing can have failed on top of the latest release.
     current.next.and_then(|_| repair(context)).or_else(|| in_cohort(context, current))
@@ -71,9 +71,7 @@ fn repair<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
 
 #[cold]
 fn from_unhealthy<'s>(context: &Context<'s, '_>, id: &str) -> Option<Way<'s>> {
-    let cohort = context.cohort?;
-    let of_parent = || context.view.parent_of(cohort).and_then(|parent| in_parent(context, parent, find(&parent.graph, id)?));
-    let way = find(&cohort.graph, id).map_or_else(of_parent, |from| in_cohort(context, from))?;
+    let way = find(&context.cohort?.graph, id).map_or_else(|| from_release(context, id), |from| in_cohort(context, from))?;
     Some(Way { is_repair: true, ..way })
 }
 
@@ -86,12 +84,34 @@ fn from_parent<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
     let text = crate::version::reported(context.facts.request.version);
     let software = position::Reported { release, bundle: context.bundle, text, version: context.reported_version };
     let place = position::locate(context.view, context.product, parent, &software);
-    in_parent(context, parent, parent.graph.node(place.current?))
+    across(context, parent, parent.graph.node(place.current?))
 }
 
-fn in_parent<'s>(context: &Context<'s, '_>, parent: &'s CohortView, from: &'s Node) -> Option<Way<'s>> {
+/// For a device that got its release in another cohort. The release that it names counts, else its bundle, else its version.
+#[cold]
+fn after_move<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
+    let (view, request) = (context.view, context.facts.request);
+    if let Some(id) = present(request.release) {
+        return from_release(context, id);
+    }
+    let version = match context.bundle {
+        Some((id, hash)) => view.bundles.get_hashed(hash, id)?.bundle().version.as_ref()?.as_str(),
+        None => crate::version::reported(request.version).filter(|_| context.product.version_identifies_release == Some(true))?,
+    };
+    let mut ways = view.versions.reverted(version).iter().filter_map(|id| from_release(context, id.as_str()));
+    ways.find(|way| context.bundle.is_none_or(|(id, _)| way.from.view.release().bundle.as_str() == id))
+}
+
+fn from_release<'s>(context: &Context<'s, '_>, id: &str) -> Option<Way<'s>> {
+    let other = context.view.cohorts.get(context.view.releases.get(id)?.release().cohort.as_str())?;
+    across(context, other, find(&other.graph, id)?)
+}
+
+/// Leads from a release of another cohort to the device's own release of its revert target. A cohort that has the withdrawn bundle
+/// too decides about that itself.
+fn across<'s>(context: &Context<'s, '_>, other: &'s CohortView, from: &'s Node) -> Option<Way<'s>> {
     let own = |node: &Node| context.graph().by_bundle(node.view.bundle_hash, node.view.release().bundle.as_str());
-    let to = own(find(&parent.graph, revert_target(context, from)?.as_str())?).filter(|_| own(from).is_none())?;
+    let to = own(find(&other.graph, revert_target(context, from)?.as_str())?).filter(|_| own(from).is_none())?;
     Some(Way { from, to: context.node(to), is_repair: false })
 }
 

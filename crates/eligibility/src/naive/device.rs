@@ -65,9 +65,13 @@ impl<'c> Device<'c> {
 
     /// The same device, in the cohort that its own was split off.
     pub(crate) fn in_parent(&self) -> Option<Self> {
-        let parent = tidegate_model::environment::parent(self.catalog, &self.product.id, &self.cohort?.body.id)?;
-        let cohort = self.catalog.cohorts().get(&(self.product.id.clone(), parent.clone())).map(|stored| &**stored);
-        Some(Self { cohort, bundle: self.bundle.clone(), ..*self })
+        Some(self.in_cohort(tidegate_model::environment::parent(self.catalog, &self.product.id, &self.cohort?.body.id)?))
+    }
+
+    /// The same device, in another cohort.
+    pub(crate) fn in_cohort(&self, id: &tidegate_model::CohortId) -> Self {
+        let cohort = self.catalog.cohorts().get(&(self.product.id.clone(), id.clone())).map(|stored| &**stored);
+        Self { cohort, bundle: self.bundle.clone(), ..*self }
     }
 
     /// The device key.

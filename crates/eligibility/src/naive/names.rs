@@ -20,6 +20,17 @@ impl<'c> Device<'c> {
         release.version.as_ref().or_else(|| self.known_bundle(&release.bundle)?.version.as_ref()).map(|text| bare(text.as_str()))
     }
 
+    /// Whether the device says that it runs this release of another cohort.
+    pub(crate) fn reports(&self, release: &'c Release) -> bool {
+        let has = |text: Option<String>| text.is_some() && self.text_of(release).map(|own| own.replace(' ', "+")) == text;
+        let of_bundle = || Some(bare(self.known_bundle(&release.bundle)?.version.as_ref()?.as_str()).replace(' ', "+"));
+        match (self.request.release.filter(|id| !id.is_empty()), &self.bundle) {
+            (Some(id), _) => release.id.as_str() == id,
+            (None, Some(id)) => release.bundle.as_str() == id && has(of_bundle()),
+            (None, None) => self.product.version_identifies_release == Some(true) && has(self.text()),
+        }
+    }
+
     /// The only release that has the reported text as its version or build ID.
     pub(crate) fn named(&self) -> Option<&'c Stored<Release>> {
         let text = self.text()?;

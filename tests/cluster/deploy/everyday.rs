@@ -68,6 +68,17 @@ async fn a_rollback_reaches_a_moved_device_and_counts_no_new_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_names_the_window_of_a_rollout_in_progress() {
+    let site = Site::start("").await;
+    let window =
+        "{kind: hold, id: night, product: app, hold: window, scope: {product: app}, window: {cron: '30 2 * * *', duration: 1h}}";
+    site.cluster.apply(window).await;
+    assert!(!site.run("status", 0).await.0.contains("window"));
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    assert_has(&site.run("status", 0).await.0, &["app has a maintenance window for all devices: ", " at 02:30 (UTC) for 1h"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn all_boards_that_are_not_stopped_are_promoted() {
     let site = Site::start("").await;
     site.cluster.apply("{kind: cohort, id: beta, product: app}").await;

@@ -33,6 +33,8 @@ const BAR_WIDTH: usize = 20;
 struct Report {
     rows: Vec<Value>,
     attention: Vec<String>,
+    /// Why rollouts that need no attention may not move.
+    windows: Vec<String>,
 }
 
 pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outcome {
@@ -47,6 +49,7 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
     for report in reports.try_collect::<Vec<_>>().await? {
         all.rows.extend(report.rows);
         all.attention.extend(report.attention);
+        all.windows.extend(report.windows);
     }
     all.attention.extend(reviews);
     if output != Output::Table {
@@ -63,6 +66,7 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
         print_documents(output, all.rows, &columns("product, cohort, version, state, stage, devices, share"));
     }
     print_line("");
+    all.windows.iter().take(ATTENTION_MAX).for_each(print_line);
     print_line(if all.attention.is_empty() { "Nothing needs attention." } else { "Needs attention:" });
     all.attention.iter().take(ATTENTION_MAX).for_each(|line| print_line(format!("  {line}")));
     if all.attention.len() > ATTENTION_MAX {
@@ -127,6 +131,12 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
     let others = total - placement.own.values().chain(placement.foreign.values()).sum::<u64>();
     report.rows.extend((others > 0).then(|| row(["", "other", "", ""], others)));
     report.attention.extend(freezes(&catalog));
+    if rollouts.values().any(|it| has_cause(it, Cause::Window) && State::parse(&it.state) != Some(State::Completed)) {
+        report.windows.extend(catalog.holds().values().map(|stored| &stored.body).filter_map(|hold| {
+            let times = holds::describe(hold.window.as_ref().filter(|_| hold.is_in_force(time::now()))?);
+            Some(format!("{product} has a maintenance window for {}: {times}", holds::audience(hold)))
+        }));
+    }
     Ok(report)
 }
 

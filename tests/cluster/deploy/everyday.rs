@@ -79,6 +79,20 @@ async fn status_names_the_window_of_a_rollout_in_progress() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn diff_compares_only_the_devices_of_the_products_that_it_changes() {
+    let site = Site::start("").await;
+    let devices =
+        "- {kind: product, id: other}\n- {kind: device, id: o1, product: other}\n- {kind: device, id: d1, product: app}";
+    site.cluster.apply(devices).await;
+    let manifest = site.cluster.folder.path().join("change.yaml");
+    for change in ["{kind: cohort, id: beta, product: app}", "{kind: device, id: d1, product: app, cohort: stable}"] {
+        std::fs::write(&manifest, change).expect("it is writable");
+        assert_has(&site.run(&format!("apply --dry-run -f {}", manifest.display()), 0).await.1, &["0 of 1 devices"]);
+        assert_has(&site.run(&format!("apply --dry-run -f {} --devices", manifest.display()), 0).await.1, &["0 of 2 devices"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn all_boards_that_are_not_stopped_are_promoted() {
     let site = Site::start("").await;
     site.cluster.apply("{kind: cohort, id: beta, product: app}").await;

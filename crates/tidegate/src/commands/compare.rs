@@ -4,7 +4,7 @@ use tidegate_check::CheckRequest;
 use tidegate_client::eligibility::Snapshot;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Command, Object, ReleaseId, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Object, ProductId, ReleaseId, Timestamp, Transition, Verb};
 use tidegate_planning::comparison::{self, Decision, FleetComparison};
 
 use crate::cli::{Fleet, Output};
@@ -17,7 +17,7 @@ use crate::output::{columns, map, note, number, print, text};
 use crate::time;
 use crate::time::parse_instant;
 
-/// Whether `--devices` is set. Without it, only table output compares, and only if devices are registered.
+/// Whether `--devices` is set. Without it, only table output compares, and only the registered devices of the changed products.
 pub fn is_requested(fleet: &Fleet) -> bool {
     fleet.devices.is_some()
 }
@@ -42,7 +42,11 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
         .map_err(|error| Failure::Refused(error.to_string()))?;
 
     let mut comparison = FleetComparison::default();
+    let is_changed = |id: ProductId| before.catalog().product_root(Some(&id)) != after.catalog().product_root(Some(&id));
     let mut each = |device: CheckRequest| {
+        if !is_requested(fleet) && !ProductId::new(&device.product).is_ok_and(is_changed) {
+            return;
+        }
         comparison.add(&before, &after, &device, None, now);
         if comparison.devices.is_multiple_of(PROGRESS_DEVICES) {
             note(format!("{} devices", comparison.devices));
@@ -56,8 +60,10 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
         Some(path) => devices::read(path, fleet.encoding.as_deref(), &defaults, &mut each)?,
         None => registered(&before, &defaults, &mut each)?,
     }
-    show(output, &comparison, now, exported.config_version);
-    if !is_requested(fleet) {
+    if is_requested(fleet) || comparison.devices > 0 {
+        show(output, &comparison, now, exported.config_version);
+    }
+    if !is_requested(fleet) && comparison.devices > 0 {
         note("only registered devices are counted; list others with --devices=FILE");
     }
     Ok(())

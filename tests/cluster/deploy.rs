@@ -643,6 +643,8 @@ async fn a_metric_pauses_a_completed_release() {
         Some(site.run("rollout status app-2.0.0", 0).await.0).filter(|status| status.contains("PAUSED"))
     });
     assert_has(&status.await, &["METRIC_FAILED", "metric memory_bytes: 1k on 5 updated devices, 100 before the update"]);
+    site.report("d1", "succeeded").await;
+    assert_has(&site.run("rollout replay app-2.0.0", 0).await.1, &["warning: the real gate has failed"]);
     site.run("rollback app --no-wait", 0).await;
     assert_has(
         &site.run("rollout status app-2.0.0", 0).await.0,

@@ -354,7 +354,9 @@ impl<'c> Device<'c> {
             }
         };
         match placed(self) {
-            Some(from) => self.next(from).and_then(|_| repair()).or_else(|| Some((from, self.revert_target(from)?, false))),
+            Some(from) => repair()
+                .filter(|(failed, ..)| self.next(from).is_some() || failed.body.cohort != from.body.cohort)
+                .or_else(|| Some((from, self.revert_target(from)?, false))),
             None => repair()
                 .or_else(|| across(placed(&self.in_parent()?)?, false))
                 .or_else(|| all().filter(|it| self.reports(&it.body)).find_map(|from| across(from, false))),

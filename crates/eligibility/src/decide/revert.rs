@@ -54,8 +54,9 @@ fn way<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
     let Some(current) = context.place.current.map(|node| context.node(node)) else {
         return repair(context).or_else(|| from_parent(context)).or_else(|| after_move(context));
     };
-    // Nothing can have failed on top of the latest release.
-    current.next.and_then(|_| repair(context)).or_else(|| in_cohort(context, current))
+    // Only a release of another cohort can have failed on top of the latest one.
+    let is_possible = |way: &Way<'_>| current.next.is_some() || way.from.view.release().cohort != current.view.release().cohort;
+    repair(context).filter(is_possible).or_else(|| in_cohort(context, current))
 }
 
 #[inline]

@@ -91,11 +91,7 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         Target::Chosen(id) | Target::Planned(id) => id,
     };
     let target = history.find(id).ok_or_else(|| Refusal::NotEarlier(id.clone()))?;
-    let path = std::iter::successors(Some(target), |earlier| history.find(earlier.next.as_ref()?));
-    let between: Vec<&Release> = path.skip(1).collect();
-    if let Some(refusal) = [release].iter().chain(&between).find_map(|later| no_way_back(catalog, later)) {
-        return Err(refusal);
-    }
+    let between = history.way_to(id)?;
     if target.bundle == release.bundle {
         return Err(Refusal::SameBundle(id.clone()));
     }
@@ -185,7 +181,17 @@ pub fn last_healthy<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'
     History::of(catalog, release).last_healthy()
 }
 
-pub(crate) fn no_way_back(catalog: &Catalog, release: &Release) -> Option<Refusal> {
+/// Checks that the devices of `release` may go back to `target`.
+///
+/// # Errors
+/// The release, or one in between, has no way back.
+pub fn require_way_back(catalog: &Catalog, release: &Release, target: &ReleaseId) -> Result<(), Refusal> {
+    History::of(catalog, release).way_to(target).map(drop)
+}
+
+/// The refusal for a release that is marked as having no way back.
+#[must_use]
+pub fn no_way_back(catalog: &Catalog, release: &Release) -> Option<Refusal> {
     let mut marks = catalog.attestations().values().map(|stored| &stored.body);
     let mark = marks.find(|mark| mark.bundle == release.bundle && mark.kind.as_str() == withdrawal::NO_ROLLBACK)?;
     Some(Refusal::NoWayBack { release: release.id.clone(), reason: mark.evidence.clone() })
@@ -219,6 +225,14 @@ impl<'c> History<'c> {
 
     fn find(&self, id: &ReleaseId) -> Option<&'c Release> {
         self.by_id.get(id).copied()
+    }
+
+    /// The releases between `target` and this one, unless the way back is closed.
+    fn way_to(&self, target: &ReleaseId) -> Result<Vec<&'c Release>, Refusal> {
+        let path = std::iter::successors(self.find(target), |earlier| self.find(earlier.next.as_ref()?));
+        let between: Vec<&Release> = path.skip(1).collect();
+        let mark = [self.release].iter().chain(&between).find_map(|later| no_way_back(self.catalog, later));
+        mark.map_or(Ok(between), Err)
     }
 
     fn is_available(&self, other: &Release) -> bool {

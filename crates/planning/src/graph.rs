@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
-use tidegate_machine::rollback::last_healthy;
+use tidegate_machine::rollback::{Refusal, last_healthy, require_way_back};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::hardware::parameter;
@@ -176,13 +176,20 @@ pub fn stable_versions(releases: &[Release], bundles: &[Bundle]) -> BTreeSet<Str
 
 /// The release that the devices of a withdrawn `release` go back to by default: its revert target while that can be offered, or else
 /// the last healthy one.
-pub fn revert_to(catalog: &Catalog, release: &Release, cluster_version: u32) -> Option<ReleaseId> {
+///
+/// # Errors
+/// There is none, or no way back to a target that the operator has not chosen.
+pub fn revert_to(catalog: &Catalog, release: &Release, cluster_version: u32) -> Result<ReleaseId, Refusal> {
     let held_back: BTreeSet<ReleaseId> = copies_of_paused(catalog).into_values().flatten().collect();
     let stored = release.rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
     let stored = stored.filter(|target| can_revert_to(catalog, target) && !held_back.contains(&target.id));
     let earlier = std::iter::successors(last_healthy(catalog, release), |later| last_healthy(catalog, later));
     let is_accepted = |target: &&Release| cluster_version >= EXPOSURE_RULES || target.rollout.state != RolloutState::RolledBack;
-    stored.into_iter().chain(earlier).find(is_accepted).map(|target| target.id.clone())
+    let target = &stored.into_iter().chain(earlier).find(is_accepted).ok_or(Refusal::NoTarget)?.id;
+    if release.rollout.revert_to.as_ref() != Some(target) {
+        require_way_back(catalog, release, target)?;
+    }
+    Ok(target.clone())
 }
 
 /// The nearest predecessor of `release` that is neither withdrawn nor disabled. Among equally near ones, the last published wins.

@@ -136,7 +136,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
     let is_current = cluster_version >= EXPOSURE_RULES;
     let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
     let way_back = to.and_then(|to| {
-        let plain = graph::revert_to(catalog, release, cluster_version).filter(|_| !is_current);
+        let plain = graph::revert_to(catalog, release, cluster_version).ok().filter(|_| !is_current);
         let to = to.as_ref().map(Target::Chosen).or(plain.as_ref().map(Target::Planned)).unwrap_or(Target::Default);
         let plan = rollback::plan(catalog, release, to, options.acknowledge)?;
         let mut others = plan.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);

@@ -159,7 +159,7 @@ fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
 }
 
 fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
-    let previous = graph::revert_to(&cx.view.catalog, release, cx.admin.write_version(cx.caller)?);
+    let previous = graph::revert_to(&cx.view.catalog, release, cx.admin.write_version(cx.caller)?).ok();
     let label = previous.as_ref().map(|id| format!("Revert to {id}")).unwrap_or_default();
     let options: Vec<_> = previous.iter().map(|id| (id.as_str(), label.as_str())).chain([("", "Keep it")]).collect();
     let to = dialog.form.select("revert_to", "Devices that installed it", &options);

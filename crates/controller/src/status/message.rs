@@ -222,6 +222,9 @@ impl Status<'_> {
                 let newer = if self.release.next.as_ref().is_some_and(|next| next != to) { " or a newer release" } else { "" };
                 format!("Withdrawn{because}; {devices} that installed it are offered {to}{newer} {when}{except}.")
             }
+            None if let Some(refusal) = tidegate_machine::rollback::no_way_back(self.catalog, self.release) => {
+                format!("Withdrawn{because}; devices that installed it keep it until they get a fix, because {refusal}.")
+            }
             None => {
                 format!(
                     "Withdrawn{because}; devices that installed it keep it until you revert them or they get a newer release."

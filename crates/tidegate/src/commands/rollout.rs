@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_machine::Impact;
+use tidegate_machine::rollback::Refusal;
 use tidegate_model::{
-    CohortId, Command, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, Selector, StoredBody as _,
-    Transition, Verb,
+    CatalogChange, CohortId, Command, DeviceKey, ObjectKind, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState,
+    Selector, StoredBody as _, Transition, Verb,
 };
 use tidegate_planning::deployment::Intent;
 use tidegate_planning::reach::{self, Reach};
@@ -191,8 +192,11 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
         Verb::Withdraw { revert_to: None, .. } => {
             let target = async { revert_target(client, &lookup::release(client, &transition.release).await?).await };
             note(match target.await {
-                Ok(None) => "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned(),
-                Ok(Some(_)) | Err(_) => {
+                Ok(Err(Refusal::NoTarget)) => {
+                    "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned()
+                }
+                Ok(Err(refusal)) => format!("devices that installed it keep it until you deploy a fix, because {refusal}"),
+                Ok(Ok(_)) | Err(_) => {
                     format!(
                         "devices that installed it keep it; to revert them: tidegate rollout withdraw {} --revert",
                         transition.release
@@ -221,9 +225,9 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
 async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool) -> Outcome {
     let (release, moved) = current(client, &id(&on.release)?).await?;
     let rollout = &release.rollout;
-    let revert_to = if revert { revert_target(client, &release).await? } else { rollout.revert_to.clone() };
+    let target = if revert { revert_target(client, &release).await?.map(Some) } else { Ok(rollout.revert_to.clone()) };
     // The stop does not depend on a way back.
-    let lacks_target = revert && revert_to.is_none();
+    let (revert_to, lacks_target) = (target.clone().unwrap_or_default(), target.is_err());
     let is_reverted = rollout.revert_to == revert_to && rollout.revert_share == Ppm::EVERYBODY;
     let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
     let is_withdrawn = rollout.state == RolloutState::RolledBack;
@@ -245,16 +249,21 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
         let moved = submit(client, &transition, &on.request).await??;
         if lacks_target { report(output, &release.id, &moved, None) } else { announce(client, output, &transition, &moved).await }
     }
-    if lacks_target {
-        let problem =
-            "is withdrawn, but its devices keep it: no earlier release is on offer. Enable or resume one, or deploy a fix";
-        return Err(Failure::Refused(format!("NOT_FOUND: {} {problem}", release.id)));
-    }
-    Ok(())
+    let (code, why) = match target {
+        Ok(_) => return Ok(()),
+        Err(Refusal::NoTarget) => {
+            ("NOT_FOUND", "no earlier release is on offer. Enable or resume one, or deploy a fix".to_owned())
+        }
+        Err(refusal) => ("NO_ROLLBACK", format!("{refusal}. Deploy a fix, or overrule that with `rollout withdraw --revert-to`")),
+    };
+    Err(Failure::Refused(format!("{code}: {} is withdrawn, but its devices keep it: {why}", release.id)))
 }
 
-async fn revert_target(client: &Client, withdrawn: &Release) -> Outcome<Option<ReleaseId>> {
-    let (catalog, _) = lookup::catalog(client, &withdrawn.product).await?;
+async fn revert_target(client: &Client, withdrawn: &Release) -> Outcome<Result<ReleaseId, Refusal>> {
+    let (mut catalog, _) = lookup::catalog(client, &withdrawn.product).await?;
+    for mark in client.list(ObjectKind::Attestation, Some(&withdrawn.product), Consistency::Linearizable).await?.value {
+        catalog.apply(&CatalogChange::Put(mark));
+    }
     Ok(graph::revert_to(&catalog, withdrawn, lookup::cluster_version(client).await?))
 }
 

@@ -37,8 +37,8 @@ async fn a_device_counts_in_the_cohort_that_it_has_moved_to() {
     assert_eq!(status(&site).await.0, ["stable 1.0.0 COMPLETED 4", "beta 1.0.0 null 1"]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_rollback_reaches_a_moved_device_and_counts_no_new_one() {
+/// `d1` has installed 2.0.0 in `stable`, and moved to `beta`, whose release of 1.0.0 is `first`.
+async fn site_with_moved_device() -> Site {
     let site = Site::start("").await;
     let cohorts = "- {kind: cohort, id: stable, product: app, entry_release: app-1.0.0}
 - {kind: cohort, id: beta, product: app}
@@ -46,25 +46,57 @@ async fn a_rollback_reaches_a_moved_device_and_counts_no_new_one() {
     site.cluster.apply(cohorts).await;
     site.run(&format!("{DEPLOY} --cohort stable --no-wait"), 0).await;
     site.run("rollout complete app-2.0.0 --reason test", 0).await;
-    let offer = async |device: &str, version: &str| {
-        let request = json!({"product": "app", "device": device, "version": version});
-        site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body["target_release"].clone()
-    };
-    let await_count = async |count: &str| {
-        let is_counted = || async { site.run("rollback app --cohort stable --dry-run", 0).await.1.contains(count).then_some(()) };
-        wait::until(count, TIMEOUT, is_counted).await;
-    };
     site.report("d1", "succeeded").await;
-    offer("d1", "2.0.0").await;
+    offer(&site, "d1", "2.0.0").await;
     site.cluster.apply("{kind: device, id: d1, product: app, cohort: beta}").await;
-    await_count("0 of 1 device back, 1 pending").await;
-    site.run("rollback app --cohort stable --no-wait", 0).await;
+    await_preview(&site, "0 of 1 device back, 1 pending").await;
+    site
+}
+
+async fn offer(site: &Site, device: &str, version: &str) -> Value {
     fleet::catch_up(&site.cluster).await;
-    assert_eq!(offer("new", "").await, "app-1.0.0");
-    offer("new", "1.0.0").await;
-    assert_eq!(offer("d1", "2.0.0").await, "first");
-    assert_eq!(offer("d1", "1.0.0").await, Value::Null);
-    await_count("1 of 1 device back").await;
+    let request = json!({"product": "app", "device": device, "version": version});
+    site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body["target_release"].clone()
+}
+
+async fn await_preview(site: &Site, text: &str) {
+    let has_text = || async { site.run("rollback app --cohort stable --dry-run", 0).await.1.contains(text).then_some(()) };
+    wait::until(text, TIMEOUT, has_text).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_reaches_a_moved_device_and_counts_no_new_one() {
+    let site = site_with_moved_device().await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    assert_eq!(offer(&site, "new", "").await, "app-1.0.0");
+    offer(&site, "new", "1.0.0").await;
+    assert_eq!(offer(&site, "d1", "2.0.0").await, "first");
+    assert_eq!(offer(&site, "d1", "1.0.0").await, Value::Null);
+    await_preview(&site, "1 of 1 device back").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_moved_device_is_not_back_while_its_cohort_offers_the_bad_version() {
+    let site = site_with_moved_device().await;
+    site.run("promote app --cohort stable --version 2.0.0 --to beta", 0).await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    wait::until("it runs the release of beta", TIMEOUT, || async {
+        assert_eq!(offer(&site, "d1", "2.0.0").await, Value::Null);
+        site.run("device list --known --product app", 0).await.0.contains("app-beta-2.0.0").then_some(())
+    })
+    .await;
+    let (_, err) = site.run("rollback app --cohort stable", 1).await;
+    assert_has(&err, &["0 of 1 device back, 1 blocked", "d1 is in a cohort that still offers this version"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_for_a_moved_device_that_failed_names_its_own_release() {
+    let site = site_with_moved_device().await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    assert_eq!(offer(&site, "d1", "2.0.0").await, "first");
+    let failure = json!([{"event_id": "e", "product": "app", "device": "d1", "release": "first", "kind": "failed"}]);
+    assert!(site.cluster.device(0).report(&failure, TIMEOUT).await.expect("it responds").status.is_success());
+    await_preview(&site, "tidegate rollout clear first --device d1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

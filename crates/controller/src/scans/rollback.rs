@@ -123,8 +123,11 @@ impl Return {
                 Some("is pinned by an override, and goes back once that is deleted")
             }
             (Self::Blocked, Some(Reason::PositionUnknown | Reason::NoReleases | Reason::NoCohort)) => Some(
-                "is in a cohort that lacks the old version; move it back, or give it an override that allows a lower version",
+                "is in a cohort that does not offer the old version; resume that if it is paused there, move the device back, or give it an override that allows a lower version",
             ),
+            (Self::Blocked, Some(Reason::UpToDate)) => {
+                Some("is in a cohort that still offers this version; roll that back too, or move the device back")
+            }
             _ => self.obstacle(),
         }
     }
@@ -196,7 +199,7 @@ impl Subject {
             .into_iter()
             .flatten()
             .find_map(|id| self.releases.get(id))
-            .or_else(|| self.copy_in(cohort?, seen.runs.as_ref()?));
+            .or_else(|| self.same_software(health, known, cohort));
         let is_since = |at: Timestamp| self.since.is_some_and(|since| at >= since);
         let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
         let was_sent_back =
@@ -264,11 +267,16 @@ impl Subject {
         Some((state, reason))
     }
 
-    /// The withdrawn copy of what a device ran at its last check, which was before its environment got a cohort.
-    fn copy_in(&self, cohort: &CohortId, runs: &ReleaseId) -> Option<&ReleaseId> {
+    /// The withdrawn release that a device runs under another cohort's ID, because it has changed cohorts: it is now in the cohort of
+    /// the withdrawn release, or it got its software there.
+    fn same_software(&self, health: &Health, known: &Known<'_>, cohort: Option<&CohortId>) -> Option<&ReleaseId> {
         let release = |id| self.snapshot.catalog().releases().get(id).map(|stored| &stored.body);
-        let bundle = &release(runs).filter(|runs| runs.cohort != *cohort)?.bundle;
-        self.releases.iter().find(|id| release(id).is_some_and(|copy| copy.cohort == *cohort && copy.bundle == *bundle))
+        let (runs, previous) = (release(known.seen?.runs.as_ref()?)?, known.seen?.history.previous.as_ref());
+        let is_concerned = |bad: &Release| {
+            Some(&bad.cohort) == cohort || Some(&bad.id) == previous || health.trial(&bad.id, known.key).is_some()
+        };
+        let mut same = self.releases.iter().filter_map(release).filter(|it| it.bundle == runs.bundle && it.cohort != runs.cohort);
+        same.find(|bad| is_concerned(bad)).map(|bad| &bad.id)
     }
 
     /// The device's last report, if it is installing one of the releases or targets. Its checks name the previous version meanwhile.

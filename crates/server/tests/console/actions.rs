@@ -291,7 +291,7 @@ async fn a_rollback_names_the_moved_device_that_it_does_not_reach() {
     let (cluster, mut browser) = start_rollout().await;
     cluster.clients[0].report(vec![outcome("d1", "")]).await.unwrap();
     apply(&mut browser, "- {kind: cohort, id: lab, product: os}\n- {kind: device, id: d1, product: os, cohort: lab}").await;
-    let (url, why) = ("/actions/rollback?release=r1", "Device d1 is in a cohort that lacks the old version; move it back");
+    let (url, why) = ("/actions/rollback?release=r1", "Device d1 is in a cohort that does not offer the old version");
     browser.wait_for(url, why).await.expect(200, &["1 device will not go back"]);
     browser.act(url, &[]).await;
     browser.wait_for("/rollouts/r1", why).await;

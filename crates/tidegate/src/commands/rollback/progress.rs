@@ -4,17 +4,19 @@ use std::fmt;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tidegate_client::Client;
 use tidegate_client::admin::v1::{RollbackDevices, RollbackProgress, RollbackResponse};
 use tidegate_client::device::v1::InstallEventKind;
+use tidegate_client::{Client, Consistency};
 use tidegate_controller::scans::Return;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
 use tidegate_model::withdrawal::DOWNGRADE_REFUSED;
+use tidegate_model::{CohortId, DeviceKey, ObjectKind, Release, ReleaseId};
 use tidegate_planning::plural;
 
 use crate::commands::rollout::wait;
 use crate::exit::{Failure, Outcome};
+use crate::lookup;
 use crate::output::{map, note, number, text};
 
 /// Devices that are named for each state; `-o json` has more.
@@ -81,6 +83,8 @@ impl Progress {
             let Some(why) = state.map_or(Some(devices.state.as_str()), Return::obstacle) else { continue };
             let line = async |(key, reason): (&String, &String)| match state {
                 Some(Return::Failed) => {
+                    let own = own_target(client, target, key).await;
+                    let target = own.as_ref().map_or(target, ReleaseId::as_str);
                     format!("{key} {why}. {}", failure_advice(client, target, key, reason, is_halted).await)
                 }
                 Some(Return::Blocked) if Reason::parse(reason) == Some(Reason::Withdrawn) => match is_halted {
@@ -112,6 +116,15 @@ impl Progress {
     fn count(&self, is_counted: impl Fn(Option<Return>) -> bool) -> u64 {
         self.0.devices.iter().filter(|devices| is_counted(Return::parse(&devices.state))).map(|devices| devices.count).sum()
     }
+}
+
+/// The release of the target's bundle in a device's cohort, if that is another one.
+async fn own_target(client: &Client, target: &str, device: &str) -> Option<ReleaseId> {
+    let target = lookup::release(client, &ReleaseId::new(target).ok()?).await.ok()?;
+    let known = client.known_device(&target.product, &DeviceKey::new(device).ok()?, Consistency::Local).await.ok()?;
+    let cohort = CohortId::new(&known.cohort).ok().filter(|cohort| *cohort != target.cohort)?;
+    let releases = lookup::list::<Release>(client, ObjectKind::Release, Some(&target.product)).await.ok()?;
+    releases.into_iter().find(|it| it.linked && it.cohort == cohort && it.bundle == target.bundle).map(|it| it.id)
 }
 
 /// The last failure of a device if that is found quickly, and what makes it try again. `reason` is that of its next check.

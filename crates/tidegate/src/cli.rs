@@ -290,7 +290,7 @@ pub struct Fleet {
     /// Product of devices that specify none; optional if there is only one
     #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
-    /// Installed release of devices that specify none
+    /// Installed release of devices that specify none [default: what a registered device last reported]
     #[arg(long, value_name = "RELEASE")]
     pub on: Option<String>,
     /// Treat this draft as published in the comparison (repeatable)

@@ -111,6 +111,17 @@ async fn status_names_the_window_of_a_rollout_in_progress() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn diff_uses_the_release_that_a_device_last_reported() {
+    let site = site_with_moved_device().await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    let manifest = site.cluster.folder.path().join("change.yaml");
+    std::fs::write(&manifest, "{kind: device, id: d1, product: app, cohort: stable}").expect("it is writable");
+    let (out, err) = site.run(&format!("apply --dry-run -f {}", manifest.display()), 0).await;
+    assert_eq!(out.matches("OFFER_REVERT").count(), 2, "{out}");
+    assert_has(&err, &["1 of 1 devices are offered something else"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn diff_compares_only_the_devices_of_the_products_that_it_changes() {
     let site = Site::start("").await;
     let devices =

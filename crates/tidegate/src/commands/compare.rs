@@ -1,10 +1,13 @@
 //! `--devices` of `diff` and `apply --dry-run`: how many devices would be offered what, before and after.
 
+use std::collections::BTreeMap;
+
 use tidegate_check::CheckRequest;
+use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::eligibility::Snapshot;
-use tidegate_client::{Client, Consistency, Run};
+use tidegate_client::{Client, Consistency, DeviceFilter, Run};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Command, Object, ProductId, ReleaseId, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Object, ProductId, ReleaseId, Timestamp, Transition, Verb, version_of};
 use tidegate_planning::comparison::{self, Decision, FleetComparison};
 
 use crate::cli::{Fleet, Output};
@@ -42,11 +45,7 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
         .map_err(|error| Failure::Refused(error.to_string()))?;
 
     let mut comparison = FleetComparison::default();
-    let is_changed = |id: ProductId| before.catalog().product_root(Some(&id)) != after.catalog().product_root(Some(&id));
     let mut each = |device: CheckRequest| {
-        if !is_requested(fleet) && !ProductId::new(&device.product).is_ok_and(is_changed) {
-            return;
-        }
         comparison.add(&before, &after, &device, None, now);
         if comparison.devices.is_multiple_of(PROGRESS_DEVICES) {
             note(format!("{} devices", comparison.devices));
@@ -58,7 +57,10 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     let defaults = Defaults { product, release: fleet.on.clone(), names };
     match fleet.devices.as_ref().and_then(Option::as_ref) {
         Some(path) => devices::read(path, fleet.encoding.as_deref(), &defaults, &mut each)?,
-        None => registered(&before, &defaults, &mut each)?,
+        None => {
+            let is_changed = |id: &ProductId| before.catalog().product_root(Some(id)) != after.catalog().product_root(Some(id));
+            registered(client, &before, &defaults, |id| is_requested(fleet) || is_changed(id), &mut each).await?;
+        }
     }
     if is_requested(fleet) || comparison.devices > 0 {
         show(output, &comparison, now, exported.config_version);
@@ -81,8 +83,14 @@ fn commands(manifests: &Manifests, fleet: &Fleet) -> Outcome<Vec<Command>> {
     Ok(commands)
 }
 
-/// Calls `each` with a check request for every registered device.
-fn registered(before: &Snapshot, defaults: &Defaults, each: &mut impl FnMut(CheckRequest)) -> Outcome {
+/// Calls `each` with a check request for every registered device of the included products.
+async fn registered(
+    client: &Client,
+    before: &Snapshot,
+    defaults: &Defaults,
+    is_included: impl Fn(&ProductId) -> bool,
+    each: &mut impl FnMut(CheckRequest),
+) -> Outcome {
     let records = before.catalog().records();
     if records.is_empty() {
         return Err(Failure::usage("--devices: no devices are registered; specify a list with --devices=FILE"));
@@ -90,16 +98,32 @@ fn registered(before: &Snapshot, defaults: &Defaults, each: &mut impl FnMut(Chec
     if u64::try_from(records.len()).unwrap_or(u64::MAX) > DEVICES_MAX {
         return Err(Failure::usage(format!("--devices: {} registered devices exceed the limit of {DEVICES_MAX}", records.len())));
     }
-    for (product, record) in records.iter() {
-        let attributes = record.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let (mut listed, mut known) = (None, BTreeMap::new());
+    for (product, record) in records.iter().filter(|(product, _)| is_included(product)) {
+        if defaults.release.is_none() && listed.replace(product) != Some(product) {
+            known = last_checks(client, product).await;
+        }
+        let KnownDevice { runs, mut attributes, .. } = known.remove(record.key()).unwrap_or_default();
+        attributes.extend(record.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let runs = before.catalog().releases().get(runs.as_str()).map(|stored| &stored.body);
         each(defaults.complete(CheckRequest {
             product: product.to_string(),
             device: Some(record.key().to_owned()),
-            attributes,
+            release: runs.map(|release| release.id.to_string()),
+            bundle: runs.map(|release| release.bundle.to_string()),
+            version: runs.and_then(|release| version_of(before.catalog(), release)).map(ToString::to_string),
+            attributes: attributes.into_iter().collect(),
             ..CheckRequest::default()
         }));
     }
     Ok(())
+}
+
+/// What the devices of a product reported last. The comparison goes on without that if the cluster cannot tell.
+async fn last_checks(client: &Client, product: &ProductId) -> BTreeMap<String, KnownDevice> {
+    let known = client.known_devices(product, &DeviceFilter::default(), DEVICES_MAX as usize, Consistency::Linearizable).await;
+    let known = known.inspect_err(|error| note(format!("warning: cannot read what {product} runs; say it with --on: {error}")));
+    known.into_iter().flatten().filter(|it| it.registered).map(|it| (it.key.clone(), it)).collect()
 }
 
 fn show(output: Output, comparison: &FleetComparison, now: Timestamp, config_version: u64) {

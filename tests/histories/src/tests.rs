@@ -46,6 +46,16 @@ fn rare_histories_with_rollbacks_violate_no_property() {
     }
 }
 
+fn assert_passes(seed: u64) {
+    let (_, verdict) = crate::world::play(&crate::generate::history(seed), None);
+    assert!(verdict.is_ok(), "seed {seed}: {verdict:?}");
+}
+
+#[test]
+fn canaries_that_are_lost_during_a_pause_still_hold_the_rollout() {
+    [6_396, 11_430].into_iter().for_each(assert_passes);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

@@ -58,6 +58,8 @@ pub(crate) struct Rules {
     pub(crate) timing: Option<Timing>,
     /// The devices whose checks are logged to compare how many are overdue, and how often.
     pub(super) control: Option<(ContactSamples, Span)>,
+    /// When the stage opened. Checks are logged during a pause too, so that does not shift it.
+    opened_at: Timestamp,
     /// When the rollout began, and for how long the [habits](Habit) of new devices may be unknown.
     measuring: Option<(Timestamp, Span)>,
     /// Its limits on device metrics.
@@ -167,6 +169,7 @@ impl Rules {
                 // Otherwise its checks are not logged, and all would seem to be overdue.
                 .filter(|_| timing.is_some() && !is_completed && !is_withdrawn)
                 .map(|interval| (health.contact_samples(&release.product), interval)),
+            opened_at: rollout.stage_opened_at.filter(|_| timing.is_some()).unwrap_or_default(),
             measuring: rollout.activated_at.zip(timing.and_then(|timing| {
                 Habit::measuring_time(product.check_interval().unwrap_or(POLL_INTERVAL_DEFAULT), timing.soak)
             })),

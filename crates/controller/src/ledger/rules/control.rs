@@ -106,7 +106,7 @@ impl Rules {
                 }
             }
         }
-        let checks = seen.checks.filter(|checks| is_sampled && checks.last_at >= self.lease_terms.0);
+        let checks = seen.checks.filter(|checks| is_sampled && checks.last_at >= self.opened_at);
         let (Some(checks), Some(runs), Some(usual)) = (checks, &seen.runs, usual) else { return };
         let after = |since, intervals| absent_at(since, usual, intervals, log_interval);
         let [overdue_at, gone_at] = [CONTROL_OVERDUE_INTERVALS, CONTROL_GONE_INTERVALS].map(|it| Some(after(checks.last_at, it)));

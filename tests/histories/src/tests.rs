@@ -56,6 +56,11 @@ fn canaries_that_are_lost_during_a_pause_still_hold_the_rollout() {
     [6_396, 11_430].into_iter().for_each(assert_passes);
 }
 
+#[test]
+fn a_hold_outlasts_a_newer_release_that_takes_its_control_group() {
+    assert_passes(6_311);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

@@ -42,6 +42,8 @@ pub(super) enum Entry {
     /// It is sampled and not updating, overall or in a slice, and runs this release. Targets of an earlier stage are not compared with
     /// the others, because test machines may be switched off together.
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
+    /// It is sampled and not updating, overall or in a slice, and has skipped the release for this later one.
+    Ahead { slice: Option<Label>, runs: Label, is_overdue: bool },
     /// It is sampled and not updated, overall or in a slice.
     Sampled { slice: Option<Label>, habit: Habit },
     /// It got the release without a slot after the last gate, and only time has proven it. This affects no verdict.
@@ -173,7 +175,9 @@ impl Entry {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
             // This one can also end a hold.
-            Self::Idle { slice, .. } | Self::Sampled { slice, .. } => period.from.filter(|_| slice.is_none()),
+            Self::Idle { slice, .. } | Self::Ahead { slice, .. } | Self::Sampled { slice, .. } => {
+                period.from.filter(|_| slice.is_none())
+            }
             // These change together with another entry, or only matter at the next crash.
             Self::InSlice { .. }
             | Self::FromWaitlist(_)

@@ -6,7 +6,7 @@
 mod adaptive;
 mod control;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
@@ -95,6 +95,8 @@ pub(crate) struct Rules {
     carried_selectors: Vec<Selector>,
     /// The later releases, under an adaptive gate.
     later: BTreeSet<ReleaseId>,
+    /// Those of them whose sampled devices have their checks logged, and how often.
+    logged_later: BTreeMap<ReleaseId, Span>,
     was_completed: bool,
     /// Whether the gate has failed after completion.
     pub(super) has_failed_late: bool,
@@ -138,9 +140,12 @@ impl Rules {
         let ended = ended.map(|_| stage.selector.clone());
         let is_completed = timing.is_some_and(|timing| timing.is_completed());
         let is_withdrawn = rollout.state == RolloutState::RolledBack;
-        let later = continuous::successors(catalog, release).take_while(|_| timing.is_some());
+        let later = || continuous::successors(catalog, release).take_while(|_| timing.is_some());
+        let watched = later().filter(|later| waitlist::is_watched(catalog, later));
+        let log_interval = |later: &Release| cadence::control_interval(later, &catalog.policies().get(&later.id)?.body);
         Some(Self {
-            later: later.map(|later| later.id.clone()).collect(),
+            later: later().map(|later| later.id.clone()).collect(),
+            logged_later: watched.filter_map(|later| Some((later.id.clone(), log_interval(later)?))).collect(),
             was_completed: rollout.was_completed && timing.is_some(),
             is_withdrawn,
             has_failed_late: is_completed && rollout.gate_failed,

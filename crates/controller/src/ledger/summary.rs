@@ -84,6 +84,7 @@ pub(super) fn of(
             Entry::NotUpdated { .. }
             | Entry::Updated { .. }
             | Entry::Idle { .. }
+            | Entry::Ahead { .. }
             | Entry::Sampled { .. }
             | Entry::FromWaitlist(_) => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
@@ -253,7 +254,7 @@ impl Sums<'_> {
         };
         let has_started = |state: State| state.without_crashes != Standing::Waiting;
         let is_silent = |state: State| state.without_crashes == Standing::Silent;
-        let mut overdue = Overdue::default();
+        let (mut overdue, mut ahead) = (Overdue::default(), Vec::new());
         for (entry, devices) in entries.take_while(|_| self.rules.control.is_some()) {
             match entry {
                 Entry::Idle { slice, runs, is_compared, seniority, presence } => {
@@ -274,6 +275,9 @@ impl Sums<'_> {
                         }
                     }
                 }
+                Entry::Ahead { slice, runs, is_overdue } if is_usual(labels.text(runs)) => {
+                    ahead.push((slice, devices, is_overdue))
+                }
                 Entry::Standing { slices, state, .. } if has_started(state) => {
                     silence.updated.now.add(devices, is_silent(state));
                     let model = slices.model.map(|model| format!("{MODEL_ATTRIBUTE} {}", labels.text(model)));
@@ -285,8 +289,16 @@ impl Sums<'_> {
                 _ => {} // No other entry says whether a device is in contact.
             }
         }
-        *lost_proven = overdue.worst(tolerated(self.rules)).map(|(slice, arms)| (slice.map(str::to_owned), arms));
-        (contact.loses_proven, contact.overdue) = (lost_proven.is_some(), overdue.control());
+        let worst = |it: &Overdue| it.worst(tolerated(self.rules)).map(|(slice, arms)| (slice.map(str::to_owned), arms));
+        (*lost_proven, contact.overdue) = (worst(&overdue), overdue.control());
+        // A later release uses up the control group, so its devices stand in. It may have the same fault, so they excuse nothing.
+        if lost_proven.is_none() && !ahead.is_empty() {
+            for (slice, devices, is_overdue) in ahead {
+                overdue.arms(slice.map(|slice| labels.text(slice))).add(false, devices, is_overdue);
+            }
+            *lost_proven = worst(&overdue);
+        }
+        contact.loses_proven = lost_proven.is_some();
         silence.counted(tolerated(self.rules), false)
     }
 

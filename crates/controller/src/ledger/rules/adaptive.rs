@@ -39,6 +39,8 @@ impl Rules {
             && matches!(timeline, [Some((_, Standing::Waiting)), ..] | [_, Some((_, Standing::Proven(Proof::Check))), ..])
         {
             self.idle_entries(row, labels, emit);
+        } else if !is_member && row.trial.is_none() {
+            self.ahead_entries(row, labels, emit);
         }
         let slot = self.slot(row);
         if slot == Some(Slot::Dismissed) && !row.is_blocked() {

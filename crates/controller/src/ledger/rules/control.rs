@@ -2,7 +2,7 @@
 
 use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
-use super::{DeviceRow, Rules};
+use super::{DeviceRow, Rules, is_in_service};
 use crate::adaptive::{Habit, Standing, Timing};
 use crate::bucket::{end_of, round_up};
 use crate::contact::absent_at;
@@ -122,6 +122,25 @@ impl Rules {
             }
             emit(idle(Presence::Overdue, is_compared), Period { from: overdue_at, until: gone_at });
             emit(idle(Presence::Gone, is_compared), Period { from: gone_at, until: None });
+        }
+    }
+
+    /// The same for a device that would be a target, had it not skipped the release for a later one.
+    pub(super) fn ahead_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
+        let Some(((samples, _), seen)) = self.control.zip(row.known.seen) else { return };
+        let Some((runs, log_interval)) = seen.runs.as_ref().and_then(|runs| self.logged_later.get_key_value(runs)) else {
+            return;
+        };
+        let is_selected = is_in_service(row) && self.stage.selector.matches(&row.known);
+        let is_sampled = is_selected && samples.contains(row.known.key, None) && !seen.has_pending_offer();
+        let checks = seen.checks.filter(|checks| is_sampled && checks.last_at >= self.opened_at);
+        let Some((last_at, usual)) = checks.and_then(|checks| Some((checks.last_at, checks.cadence.usual()?))) else { return };
+        let (runs, overdue_at) =
+            (labels.intern(runs.as_str()), absent_at(last_at, usual, CONTROL_OVERDUE_INTERVALS, *log_interval));
+        for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
+            for (period, is_punctual) in Period::ALWAYS.split(Some(overdue_at)) {
+                emit(Entry::Ahead { slice, runs, is_overdue: !is_punctual }, period);
+            }
         }
     }
 

@@ -3,7 +3,8 @@
 use crate::{Catalog, Policy, Release, RolloutState, waitlist};
 
 /// Whether the gate of the current stage is continuous.
-fn has_gate(release: &Release, policy: &Policy) -> bool {
+#[must_use]
+pub fn has_gate(release: &Release, policy: &Policy) -> bool {
     let stage = policy.stages.get(release.rollout.stage_index as usize);
     stage.and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.continuous)
 }

@@ -61,6 +61,11 @@ fn a_hold_outlasts_a_newer_release_that_takes_its_control_group() {
     assert_passes(6_311);
 }
 
+#[test]
+fn the_initial_copy_of_an_environment_keeps_its_continuous_gate() {
+    assert_passes(8_548);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

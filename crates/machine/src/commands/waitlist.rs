@@ -1,6 +1,8 @@
 //! Ends [waitlists](tidegate_model::waitlist), and moves them to the release that their devices would get instead.
 
-use tidegate_model::{Exposure, Policy, Release, ReleaseId, Rollout, RolloutState, limits, pacing, waitlist};
+use tidegate_model::{
+    Exposure, Policy, Release, ReleaseId, Rollout, RolloutState, StageState, continuous, limits, pacing, waitlist,
+};
 
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
@@ -64,19 +66,27 @@ pub(crate) fn hand_back(edit: &mut Edit, withdrawn: &Release) {
     }
 }
 
-/// The copy with which an environment's cohort starts keeps the waitlist of its origin, and earns its own slots.
+/// The copy with which an environment's cohort starts keeps what outlasts the stages of its origin: a continuous gate, and the
+/// waitlist. It earns its own slots.
 pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
     let name = copy.id.as_str().strip_suffix(copy.cohort.as_str()).and_then(|name| name.strip_suffix('@'));
     let origin = name.and_then(|name| edit.release(&ReleaseId::new(name).ok()?));
-    let Some(origin) = origin.filter(|origin| origin.body.bundle == copy.bundle && has_waitlist(edit, &origin.body)) else {
+    let Some(origin) = origin.filter(|origin| origin.body.bundle == copy.bundle && edit.policy(&copy.id).is_none()) else {
         return;
     };
-    if edit.policy(&copy.id).is_some() {
+    let (policy, is_paced) = (edit.policy_of(&origin.body), has_waitlist(edit, &origin.body));
+    if !is_paced && !continuous::has_gate(&origin.body, &policy.body) {
         return;
     }
-    edit.put(Policy { release: copy.id.clone(), ..edit.policy_of(&origin.body).body.clone() }, BumpRevision::Yes);
+    edit.put(Policy { release: copy.id.clone(), ..policy.body.clone() }, BumpRevision::Yes);
     let Rollout { stage_index, stage_state, passed, dismissed, admitted, .. } = origin.body.rollout.clone();
-    copy.rollout = Rollout { stage_index, stage_state, passed, dismissed: dismissed.union(admitted), ..copy.rollout.clone() };
+    (copy.rollout.stage_index, copy.rollout.passed) = (stage_index, passed);
+    if stage_state == StageState::Passed {
+        copy.rollout.stage_state = stage_state;
+    }
+    if is_paced {
+        copy.rollout.dismissed = dismissed.union(admitted);
+    }
 }
 
 fn clear(rollout: &mut Rollout) {

@@ -66,6 +66,11 @@ fn the_initial_copy_of_an_environment_keeps_its_continuous_gate() {
     assert_passes(8_548);
 }
 
+#[test]
+fn a_rollback_in_a_former_cohort_is_no_fallback_from_an_own_release() {
+    assert_passes(2_502);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

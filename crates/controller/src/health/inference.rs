@@ -115,12 +115,19 @@ impl Health {
         checked_at.and_then(|_| recorded().or_else(|| sighting.offered.clone()))
     }
 
-    /// Whether an operator has sent the device back from this release, or from a later one that it has tried since it installed this.
+    /// Whether an operator has sent the device back from this release, or from another that it has tried since it installed this: a
+    /// later one, or one of a cohort that it has left.
     fn was_reverted(&self, check: &Check<'_>, release: &ReleaseId, installed_at: Timestamp) -> bool {
         let find = |id: &ReleaseId| check.catalog.releases().get(id).map(|stored| &stored.body);
         let path = std::iter::successors(find(release), |release| find(release.next.as_ref()?)).take(STEPS_BACK_MAX);
-        path.filter(|later| later.rollout.revert_to.as_ref().is_some_and(|to| to != release))
-            .filter_map(|later| self.trial(&later.id, &check.sighting.device))
+        let own = path.filter(|later| later.rollout.revert_to.as_ref().is_some_and(|to| to != release));
+        // The device goes back to its own cohort's release of the target's bundle.
+        let foreign = check.sighting.runs.as_ref().and_then(find).into_iter().flat_map(|runs| {
+            let others = check.catalog.releases().values().map(|stored| &stored.body).filter(|other| other.cohort != runs.cohort);
+            others.filter(move |other| other.rollout.revert_to.as_ref().and_then(find).is_some_and(|to| to.bundle == runs.bundle))
+        });
+        own.chain(foreign)
+            .filter_map(|reverted| self.trial(&reverted.id, &check.sighting.device))
             .any(|trial| trial.reported_at.is_none_or(|at| at >= installed_at))
     }
 

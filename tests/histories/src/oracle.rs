@@ -259,9 +259,12 @@ impl Oracle {
         })
     }
 
-    /// The first version is always on offer, so a rollback may be refused only if its earlier target was stopped since.
-    pub fn judge_refusal(&self, bad: &Released) -> Verdict {
-        Property::Rollbacks.require(self.rollbacks.get(&bad.id).is_some_and(|to| *to != Version::default()), || {
+    /// The first version is always on offer, so a rollback may be refused only if its earlier target was stopped since, or if the
+    /// way back to a version that breaks devices is `halted`.
+    pub fn judge_refusal(&self, bad: &Released, halted: Option<Version>) -> Verdict {
+        let is_broken = |to| self.journal.releases.iter().any(|it| it.version == to && it.build.quality != Quality::Good);
+        let is_halted = halted.is_some_and(|to| is_broken(to) && self.rollbacks.values().any(|earlier| *earlier == to));
+        Property::Rollbacks.require(is_halted || self.rollbacks.get(&bad.id).is_some_and(|to| *to != Version::default()), || {
             format!("{} has no way back", bad.id)
         })
     }

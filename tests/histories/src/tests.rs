@@ -71,6 +71,11 @@ fn a_rollback_in_a_former_cohort_is_no_fallback_from_an_own_release() {
     assert_passes(2_502);
 }
 
+#[test]
+fn a_rollback_may_be_refused_while_the_way_to_its_target_is_halted() {
+    assert_passes(11_997);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

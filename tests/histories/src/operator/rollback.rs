@@ -1,6 +1,7 @@
 //! `rollback`, as the admin call plans it.
 
-use tidegate_model::Command;
+use tidegate_machine::rollback::Refusal;
+use tidegate_model::{Command, ReleaseId};
 use tidegate_planning::rollback::{self, Options};
 
 use super::Reply;
@@ -14,11 +15,12 @@ impl World<'_> {
     pub(super) fn roll_back(&mut self, bad: &Released, is_approved: bool) -> Verdict {
         let (catalog, version) = (self.cluster.state.catalog(), self.cluster.state.settings().cluster_version);
         let plan = rollback::plan(catalog, &catalog.releases()[&release_id(&bad.id)].body, &Options::default(), version);
-        let announced = plan.way_back.ok().map(|way| {
-            let target = catalog.releases()[&way.target].body.version.as_ref().expect("all releases have a version");
-            (Version::parse(target.as_str()), way.releases)
-        });
-        let Some(command) = plan.command else { return self.oracle.judge_refusal(bad) };
+        let version_of = |id: &ReleaseId| {
+            Version::parse(catalog.releases()[id].body.version.as_ref().expect("all releases have a version").as_str())
+        };
+        let halted = if let Err(Refusal::Halted(target)) = &plan.way_back { Some(version_of(target)) } else { None };
+        let announced = plan.way_back.ok().map(|way| (version_of(&way.target), way.releases));
+        let Some(command) = plan.command else { return self.oracle.judge_refusal(bad, halted) };
         let name = if matches!(command, Command::Rollback(_)) { "rollback" } else { "pause" };
         let details = format!("{} to {:?}", bad.id, announced.as_ref().map(|(to, _)| to.to_string()));
         let is_done = if is_approved {
@@ -32,7 +34,7 @@ impl World<'_> {
         let journal = &mut self.oracle.journal;
         let Some((to, releases)) = announced else {
             journal.releases.iter_mut().filter(|release| release.id == bad.id).for_each(|release| release.is_paused = true);
-            return self.oracle.judge_refusal(bad);
+            return self.oracle.judge_refusal(bad, halted);
         };
         for release in journal.releases.iter_mut().filter(|release| releases.iter().any(|id| id.as_str() == release.id)) {
             release.is_undone = true;

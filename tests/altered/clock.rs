@@ -48,7 +48,7 @@ impl CommandedClock {
 
 impl Clock for CommandedClock {
     fn boot(&self) -> BootTime {
-        SystemClock.boot()
+        SystemClock::new().boot()
     }
 
     fn wall_ms(&self) -> i64 {
@@ -80,7 +80,7 @@ mod tests {
         let clock = CommandedClock::default();
         clock.drift(1_000_000);
         clock.set(3_600_000);
-        let machine_ms = SystemClock.wall_ms();
+        let machine_ms = SystemClock::new().wall_ms();
         assert!((3_599_000..3_660_000).contains(&(clock.wall_ms() - machine_ms)), "an hour ahead, give or take a slow machine");
     }
 }

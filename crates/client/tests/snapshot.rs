@@ -130,5 +130,5 @@ async fn age_grows_with_the_local_clock_and_time_follows_the_slower_one() {
 /// Boot time of this machine, as the client under test reads it.
 fn boot() -> Duration {
     use tidegate_platform::Clock;
-    tidegate_platform::SystemClock.boot().0
+    tidegate_platform::SystemClock::new().boot().0
 }

@@ -310,7 +310,7 @@ async fn rpcs_are_delivered_or_fail_as_not_delivered() {
 async fn every_node_becomes_fresh_and_a_cut_off_one_goes_stale() {
     let cluster = Cluster::led(Retention::production()).await;
     let proposed = cluster.propose(numbered(1)).await;
-    let acknowledged = SystemClock.boot();
+    let acknowledged = SystemClock::new().boot();
     for node in cluster.nodes.values() {
         let freshness = node.handle().freshness().into_owned();
         eventually("a later proof", 10, async || freshness.proof().filter(|proof| proof.as_of > acknowledged)).await;

@@ -20,7 +20,7 @@ async fn believes_itself_without_a_majority(sabotage: Option<Sabotage>) -> bool 
     let freshness = cluster.handle(leader).freshness().into_owned();
     eventually("a proof", 10, async || freshness.proof()).await;
     cluster.wires.cut(leader);
-    let cut = SystemClock.boot();
+    let cut = SystemClock::new().boot();
     let (end, mut ticks) = (in_secs(3), tokio::time::interval(Duration::from_millis(20)));
     while ticks.tick().await < end {
         if freshness.proof().is_some_and(|proof| proof.as_of.since(cut) > MARGIN) {

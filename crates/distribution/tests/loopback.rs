@@ -259,7 +259,7 @@ fn follow(addresses: &[SocketAddr], cluster_id: Option<u128>, products: &[&str])
 
 fn follow_upstreams(upstreams: Upstreams, cluster_id: Option<u128>, products: &[&str]) -> Follower {
     let platform = Platform::system();
-    let freshness = Freshness::new(Arc::new(SystemClock), Duration::from_secs(5));
+    let freshness = Freshness::new(Arc::new(SystemClock::new()), Duration::from_secs(5));
     let scope = Scope::of(products.iter().map(|id| ProductId::new(id).unwrap()).collect::<BTreeSet<_>>());
     let (verified, (sender, notes)) = (Arc::default(), watch::channel(Vec::new()));
     let following = Following {

@@ -41,6 +41,14 @@ pub trait Clock: Send + Sync + 'static {
 #[derive(Debug, Default)]
 pub struct SystemClock;
 
+impl SystemClock {
+    /// Clock of this machine.
+    #[must_use]
+    pub fn new() -> Self {
+        Self
+    }
+}
+
 impl Clock for SystemClock {
     fn boot(&self) -> BootTime {
         let t = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);

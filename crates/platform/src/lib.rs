@@ -64,7 +64,7 @@ impl Platform {
     #[must_use]
     pub fn system() -> Self {
         Self {
-            clock: Arc::new(SystemClock),
+            clock: Arc::new(SystemClock::new()),
             random: Arc::new(OsRandom),
             vfs: Arc::new(StdVfs),
             network: Arc::new(TcpNetwork),

@@ -29,7 +29,7 @@ impl Clock for ForwardClock {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_time_follows_the_clock_while_a_gated_rollout_gets_no_reports() {
     let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
-    let clock = Arc::new(ForwardClock { system: SystemClock, ahead_ms: AtomicI64::new(0) });
+    let clock = Arc::new(ForwardClock { system: SystemClock::new(), ahead_ms: AtomicI64::new(0) });
     let config = config(1, dir.path(), port, &[("cluster.bootstrap", format!("127.0.0.1:{port}").as_str())]);
     let node = Node::start(config, Platform { clock: clock.clone(), ..Platform::system() }).await.unwrap();
     ready(&node).await;

@@ -43,7 +43,7 @@ impl Clock for SampleClock {
 async fn the_fleet_state_of_a_released_build_survives_the_upgrade() {
     let dir = tempfile::tempdir().unwrap();
     tar::Archive::new(flate2::read::GzDecoder::new(SAMPLE)).unpack(dir.path()).unwrap();
-    let system = SystemClock;
+    let system = SystemClock::new();
     let clock = Arc::new(SampleClock { behind_ms: system.wall_ms() - SAMPLE_TIME_MS, system });
     let platform = Platform { clock, ..Platform::system() };
 

@@ -60,7 +60,7 @@ pub(super) fn empty_store(spawner: Arc<dyn Spawner>) -> (DataDir, RaftLog, LogWr
     let identity = Identity { cluster: ClusterId([1; 16]), node: 0, store: StoreUuid([2; 16]) };
     data_dir.initialize(identity, 1, 0, &options).unwrap();
     let (log, writer) = data_dir.open_log(0, &options).unwrap();
-    let log = RaftLog::new(log, Pending::new(Arc::new(SystemClock)));
+    let log = RaftLog::new(log, Pending::new(Arc::new(SystemClock::new())));
     let files = SnapshotFiles::new(data_dir.open_snapshots(0).unwrap(), spawner, 1);
     (data_dir, log, writer, files)
 }

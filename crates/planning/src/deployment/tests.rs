@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod boards_and_promotion;
+mod going_back;
+mod warnings;
 
 use tidegate_controller::KnownDevice;
 use tidegate_controller::status::Statuses;
@@ -138,24 +140,6 @@ fn a_minimal_request_is_staged_and_can_be_repeated() {
 }
 
 #[test]
-fn a_repeated_request_warns_only_of_later_releases_that_keep_their_devices() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let warnings = |cluster: &Cluster| {
-        Vec::from_iter(cluster.plan(new("2.0.0")).unwrap().notices.iter().filter(|it| it.is_warning()).map(Notice::to_string))
-    };
-    cluster.deploy(new("2.0.0"));
-    let complete = Transition::new(ReleaseId::new("web-2.0.0").unwrap(), Verb::Complete);
-    cluster.run(Command::Transition(Transition { reason: Some("test".to_owned()), ..complete })).unwrap();
-    cluster.deploy(new("3.0.0"));
-    assert!(warnings(&cluster)[0].starts_with("web-3.0.0 follows web-2.0.0"));
-    let revert_to = Some(ReleaseId::new("web-2.0.0").unwrap());
-    cluster.transition("web-3.0.0", Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false });
-    assert_eq!(warnings(&cluster), [""; 0]);
-    cluster.deploy(NewRelease { supersede: true, ..new("4.0.0") });
-    assert!(warnings(&cluster)[0].starts_with("web-4.0.0 follows web-2.0.0"));
-}
-
-#[test]
 fn a_release_that_has_passed_its_stages_is_not_said_to_be_rolling_out() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let to_all = |version| NewRelease { stages: None, ..to(version, "prod") };
@@ -164,42 +148,6 @@ fn a_release_that_has_passed_its_stages_is_not_said_to_be_rolling_out() {
     assert_eq!(behind(&cluster), [Notice::ContinuesBehind(id.clone())]);
     (0..cluster.stages("web-2.0.0").len()).for_each(|_| cluster.transition("web-2.0.0", ADVANCE));
     assert_eq!(behind(&cluster), [Notice::StaysBehind(id)]);
-}
-
-#[test]
-fn overtaking_a_rollout_whose_devices_are_silent_is_a_warning() {
-    use tidegate_model::{ControllerStep, Held, HeldCause, StepAction};
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let release = cluster.deploy(new("2.0.0")).release;
-    let newer = cluster.deploy(new("3.0.0")).release;
-    let warnings =
-        |cluster: &Cluster| Vec::from_iter(cluster.plan(new("4.0.0")).unwrap().notices.into_iter().filter(Notice::is_warning));
-    assert_eq!(warnings(&cluster), []);
-    let step = StepAction::SetHeld(Some(Held { cause: HeldCause::NoReports, message: "silent".to_owned() }));
-    let expected_version = cluster.catalog().releases()[&release].version;
-    cluster.run(Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step })).unwrap();
-    assert_eq!(warnings(&cluster), [Notice::OvertakesHeld(release.clone())]);
-
-    let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
-    let [of_older, of_newer] =
-        [&release, &newer].map(|id| crate::rollback::plan(catalog, &catalog.releases()[id].body, &options, cluster.version()));
-    assert!(of_older.notices.iter().any(|notice| notice.starts_with(&format!("{newer} keeps rolling out"))));
-    cluster.run(of_newer.command.unwrap()).unwrap();
-    assert!(warnings(&cluster).contains(&Notice::OvertakesHeld(release)), "also over a withdrawn release");
-}
-
-#[test]
-fn a_repeated_rollback_names_an_overtaken_release_that_has_completed_since() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let [_, newest] = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);
-    let plan = |cluster: &Cluster| {
-        let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
-        crate::rollback::plan(catalog, &catalog.releases()[&newest].body, &options, cluster.version())
-    };
-    cluster.run(plan(&cluster).command.unwrap()).unwrap();
-    cluster.transition("web-2.0.0", Verb::Complete);
-    let notices = plan(&cluster).notices;
-    assert!(notices.iter().any(|it| it.ends_with("tidegate rollback web --version web-2.0.0")), "{notices:?}");
 }
 
 #[test]
@@ -233,18 +181,6 @@ fn the_limit_of_a_rollout_is_kept_in_a_draft_and_across_a_withdrawn_release() {
 }
 
 #[test]
-fn a_fix_keeps_the_limit_of_the_rollback_before_it() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let limit = MaxUnavailable::parse("3").unwrap();
-    let bad = cluster.deploy(NewRelease { max_unavailable: Some(limit), ..new("2.0.0") }).release;
-    let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
-    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options, cluster.version());
-    cluster.run(rollback.command.unwrap()).unwrap();
-    assert!(cluster.deploy(new("3.0.0")).notices.contains(&Notice::LimitKept(bad, limit)));
-    assert_eq!(cluster.stages("web-3.0.0")[0].gate.as_ref().unwrap().max_unavailable, Some(limit));
-}
-
-#[test]
 fn superseding_announces_every_rollout_that_it_withdraws() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let older = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);
@@ -275,54 +211,6 @@ fn deploying_a_draft_to_some_devices_reaches_no_others() {
         assert_eq!(cluster.offers(), ["2.0.0", "1.0.0", "1.0.0"]);
         assert_eq!(cluster.plan(to("2.0.0", "test")).unwrap().command, None);
     }
-}
-
-#[test]
-fn a_revert_to_a_gated_rollout_reaches_only_the_devices_that_its_stages_admit() {
-    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
-    cluster.transition("web-2.0.0", withdraw());
-    let hotfix = cluster.deploy(new("1.0.1")).release;
-    cluster
-        .transition("web-2.0.0", Verb::Withdraw { revert_to: Some(hotfix), revert_share: Ppm::EVERYBODY, open_barrier: false });
-    assert_eq!(cluster.offer("m1", "prod", "2.0.0"), "-");
-    cluster.transition("web-1.0.1", ADVANCE);
-    assert_eq!(cluster.offer("m1", "prod", "2.0.0"), "1.0.1");
-}
-
-#[test]
-fn devices_that_a_revert_does_not_reach_stay_blocked_targets_of_a_hotfix() {
-    let blocked = |percent: u32, is_target_disabled: bool| {
-        let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
-        let (revert_to, revert_share) = (ReleaseId::new("web-1.0.0").ok(), Ppm::new(percent * 10_000).unwrap());
-        cluster.transition("web-2.0.0", Verb::Withdraw { revert_to, revert_share, open_barrier: false });
-        if is_target_disabled {
-            cluster.transition("web-1.0.0", Verb::Disable);
-        }
-        let (intent, runs) = (Intent::from(new("1.0.1")), ReleaseId::new("web-2.0.0").ok());
-        let plan = cluster.deploy(intent.clone());
-        let mut counter = Counter::new(&intent, &plan, cluster.catalog(), NOW).unwrap();
-        let keys = (0..100).map(|number| format!("m{number}"));
-        let stuck = keys.clone().filter(|key| cluster.offer(key, "prod", "2.0.0") == "-").count() as u64;
-        for device in keys.map(|key| known(&key, "prod", runs.clone())) {
-            counter.add(&device.key, &device, Some(&plan.cohort), runs.as_ref());
-        }
-        assert_eq!(counter.preview().blocked, stuck);
-        stuck
-    };
-    assert_eq!([blocked(100, false), blocked(100, true)], [0, 100]);
-    assert!((60..100).contains(&blocked(20, false)));
-}
-
-#[test]
-fn publishing_a_critical_release_warns_that_it_skips_its_stages() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let id = cluster.deploy(NewRelease { draft: true, ..new("2.0.0") }).release;
-    let spec = ReleaseSpec { urgency: Urgency::Critical, ..ReleaseSpec::of(&cluster.catalog().releases()[&id].body) };
-    cluster.run(Command::Apply(vec![Document { spec: Spec::Release(Box::new(spec)), expected_version: None }])).unwrap();
-    let publish = Command::Transition(Transition::new(id.clone(), PUBLISH));
-    assert_eq!(Impact::of_command(cluster.catalog(), publish, NOW).opens_to_all, std::slice::from_ref(&id));
-    assert_eq!(cluster.warnings_of("web-2.0.0", PUBLISH), [Warning::SkipsStages(id)]);
-    assert_eq!(cluster.offers(), ["2.0.0"; 3]);
 }
 
 #[test]
@@ -398,25 +286,6 @@ fn a_release_is_widened_once() {
 }
 
 #[test]
-fn a_widened_release_is_rolled_back_by_the_environment_that_it_reached_last() {
-    use crate::rollback::{Options, Selection, plan};
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let notices = |cluster: &Cluster, env: &str| {
-        let (catalog, environment) = (cluster.catalog(), Some(env.to_owned()));
-        let selection =
-            Selection { product: ProductId::new("web").unwrap(), environment: environment.clone(), cohort: None, version: None };
-        let release = selection.resolve(catalog).ok()?;
-        Some(plan(catalog, release, &Options { environment, ..Options::default() }, u32::MAX).notices.concat())
-    };
-    cluster.deploy(to("2.0.0", "test"));
-    cluster.deploy(to("2.0.0", "prod"));
-    assert!(notices(&cluster, "prod").is_some() && notices(&cluster, "test").is_some(), "only test has it so far");
-    cluster.transition("web-2.0.0", ADVANCE);
-    assert!(notices(&cluster, "prod").unwrap().contains("withdrawn from its other targets too"));
-    assert_eq!([notices(&cluster, "test"), notices(&cluster, "staging")], [None, None]);
-}
-
-#[test]
 fn a_skipped_stage_admits_no_device_that_appears_later() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "empty") });
@@ -439,16 +308,6 @@ fn deploying_to_test_neither_widens_nor_withdraws_the_release_of_production() {
     cluster.transition("web-test-3.0.0", Verb::Pause);
     assert_eq!(cluster.offers(), ["1.0.0", "2.0.0", "1.0.0"], "each cohort starts with what its devices were offered");
     assert_eq!(cluster.plan(to("2.0.0", "prod")).unwrap().command, None);
-}
-
-#[test]
-fn a_new_cohort_does_not_start_with_a_recalled_release() {
-    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
-    cluster.apply("{kind: bundle, id: web-2.0.0, product: web, version: 2.0.0, recalled: true}");
-    cluster.deploy(to("3.0.0", "prod"));
-    cluster.deploy(to("4.0.0", "test"));
-    cluster.transition("web-test-4.0.0", Verb::Pause);
-    assert_eq!(cluster.offers(), ["1.0.0", "3.0.0", "1.0.0"]);
 }
 
 #[test]
@@ -550,90 +409,6 @@ fn a_promotion_needs_no_flag_for_its_version_or_for_an_id_that_another_product_h
 }
 
 #[test]
-fn an_environment_follows_a_revert_to_a_release_from_before_its_cohort() {
-    let (versions, id) = (Vec::from_iter((0..10).map(|minor| format!("1.{minor}.0"))), |id| ReleaseId::new(id).unwrap());
-    for (target, copy) in [("web-1.9.0", Some("web-1.9.0@prod")), ("web-1.1.0", Some("web-1.1.0@prod")), ("web-1.0.0", None)] {
-        let mut cluster = Cluster::with_versions(&Vec::from_iter(versions.iter().map(String::as_str))).split();
-        let verb = Verb::Withdraw { revert_to: Some(id(target)), revert_share: Ppm::EVERYBODY, open_barrier: false };
-        let warnings = cluster.warnings_of("web-2.0.0", verb);
-        assert_eq!(cluster.catalog().releases()["web-2.0.0@prod"].body.rollout.revert_to, copy.map(id));
-        let stranded = copy.is_none().then(|| Warning::CopyNotReverted(id("web-2.0.0@prod"), CohortId::new("prod").unwrap()));
-        assert_eq!(warnings, Vec::from_iter(stranded));
-    }
-}
-
-#[test]
-fn advancing_warns_if_it_ends_the_pacing() {
-    for (wanted, is_paced) in [(new("2.0.0"), true), (to("2.0.0", "prod"), false)] {
-        let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        let ended = Warning::PacingEnded(cluster.deploy(wanted).release);
-        assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE).contains(&ended), is_paced);
-    }
-}
-
-#[test]
-fn resuming_warns_if_an_advance_has_ended_the_pacing() {
-    const RESUME: Verb = Verb::Resume { acknowledge: true };
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let release = cluster.deploy(new("2.0.0")).release;
-    cluster.transition("web-2.0.0", Verb::Pause);
-    assert_eq!(cluster.warnings_of("web-2.0.0", RESUME), []);
-    cluster.transition("web-2.0.0", ADVANCE);
-    cluster.transition("web-2.0.0", Verb::Pause);
-    assert_eq!(cluster.warnings_of("web-2.0.0", RESUME), [Warning::ResumedUnpaced(release)]);
-}
-
-#[test]
-fn deploying_warns_if_the_devices_of_another_environment_are_silent_on_the_bundle() {
-    use tidegate_model::{ControllerStep, Held, HeldCause, StepAction};
-    for cause in [HeldCause::NoDevices, HeldCause::NoReports] {
-        let (mut cluster, release) = (Cluster::with_split(), ReleaseId::new("web-prod-3.0.0").unwrap());
-        let step = StepAction::SetHeld(Some(Held { cause, message: "held".to_owned() }));
-        let expected_version = cluster.catalog().releases()[&release].version;
-        cluster.run(Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step })).unwrap();
-        let (before, plan) = (cluster.catalog().clone(), cluster.deploy(to("3.0.0", "test")));
-        let warnings = Publications::of(&plan.command.unwrap(), &before).warnings(&types::Outcome::default(), cluster.catalog());
-        assert_eq!(warnings.contains(&Warning::StoppedElsewhere(plan.release, release)), cause == HeldCause::NoReports);
-    }
-}
-
-#[test]
-fn each_advance_of_the_built_in_policy_has_its_own_warning() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let release = cluster.deploy(new("2.0.0")).release;
-    assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), [Warning::PacingEnded(release.clone())]);
-    assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), [Warning::LastGateSkipped(release)]);
-}
-
-#[test]
-fn completing_warns_unless_the_last_gate_is_over() {
-    for (advances, is_warned) in [(0, true), (1, true), (2, false)] {
-        let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        let release = cluster.deploy(new("2.0.0")).release;
-        (0..advances).for_each(|_| cluster.transition("web-2.0.0", ADVANCE));
-        let transition = Transition { reason: Some("urgent".to_owned()), ..Transition::new(release.clone(), Verb::Complete) };
-        let warnings = Publications::of(&Command::Transition(transition), cluster.catalog());
-        let warnings = Vec::from_iter(warnings.warnings(&types::Outcome::default(), cluster.catalog()));
-        assert_eq!(warnings, Vec::from_iter(is_warned.then_some(Warning::GatesSkipped(release))));
-    }
-}
-
-#[test]
-fn deploying_further_warns_if_the_devices_that_have_the_bundle_are_offline() {
-    // Production gets the same release in the first cluster, and one of its own in the second.
-    for mut cluster in [Cluster::with_versions(&["1.0.0"]), Cluster::with_split()] {
-        let in_test = cluster.deploy(to("4.0.0", "test")).release;
-        let supersede = in_test.as_str() != "web-4.0.0";
-        let (before, plan) = (cluster.catalog().clone(), cluster.deploy(NewRelease { supersede, ..to("4.0.0", "prod") }));
-        let publications = Publications::of(&plan.command.unwrap(), &before);
-        let warnings =
-            |offline: &ReleaseId| Vec::from_iter(publications.offline_devices(cluster.catalog(), std::slice::from_ref(offline)));
-        assert_eq!(warnings(&in_test), [Warning::DevicesOffline(plan.release, in_test.clone())]);
-        assert_eq!(warnings(&ReleaseId::new("web-1.0.0").unwrap()), []);
-    }
-}
-
-#[test]
 fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
     use tidegate_model::{ControllerStep, Evidence, Outcomes, StepAction};
 
@@ -673,27 +448,6 @@ fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
 }
 
 #[test]
-fn recalling_a_required_release_warns_that_it_strands_older_devices() {
-    use tidegate_model::{Bundle, BundleState, Document, Spec};
-    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0", "3.0.0"]);
-    cluster
-        .apply("{kind: release, id: web-2.0.0, product: web, cohort: stable, bundle: web-2.0.0, version: 2.0.0, required: true}");
-    for (version, is_required) in [("1.0.0", false), ("2.0.0", true)] {
-        let id = format!("web-{version}");
-        let bundle = Bundle { state: BundleState::Recalled, ..cluster.catalog().bundles()[id.as_str()].body.clone() };
-        let object = Some((&ObjectRef::Bundle(bundle.id.clone())).into());
-        let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
-        cluster.run(command.clone()).unwrap();
-        let mut outcome = types::Outcome::default();
-        outcome.objects.push(Default::default());
-        (outcome.objects[0].object, outcome.objects[0].effect) = (object, types::Effect::Changed.into());
-        let stranding = Warning::RequiredRecalled(ReleaseId::new(&id).unwrap(), CohortId::new("stable").unwrap());
-        let warnings = Publications::of(&command, cluster.catalog()).warnings(&outcome, cluster.catalog());
-        assert_eq!(Vec::from_iter(warnings), Vec::from_iter(is_required.then_some(stranding)));
-    }
-}
-
-#[test]
 fn the_audience_of_a_deployment_is_its_targets_in_any_stage() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let id = cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "prod") }).release;
@@ -721,81 +475,4 @@ fn promoting_the_copy_of_a_gated_release_keeps_it_gated() {
         }
         assert!(cluster.stages("beta-2.0.0")[0].gate.is_some(), "{is_planned}");
     }
-}
-
-#[test]
-fn a_revert_reaches_canaries_that_left_with_their_environment() {
-    // The environment's own release is above the canaries' version, or below it.
-    for own in ["3.0.0", "1.5.0"] {
-        let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        cluster.deploy(new("2.0.0"));
-        let release = cluster.deploy(NewRelease { stages: None, ..to(own, "prod") }).release;
-        assert_eq!(cluster.offer("m1", "prod", "2.0.0"), "-");
-        let verb =
-            Verb::Withdraw { revert_to: ReleaseId::new("web-1.0.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
-        assert_eq!(cluster.warnings_of("web-2.0.0", verb), []);
-        assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0"; 2], "{own}");
-        assert_eq!(cluster.offer("m1", "prod", "1.0.0"), "-", "{release} is still staged");
-        cluster.transition("web-1.0.0@prod", Verb::Disable);
-        assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0", "-"], "{own}");
-    }
-}
-
-#[test]
-fn a_revert_warns_if_an_environment_was_split_off_without_its_target() {
-    let mut cluster = Cluster::with_versions(&["1.0.0", "1.1.0"]);
-    let withdrawn = cluster.deploy(new("2.0.0")).release;
-    cluster.transition("web-1.1.0", Verb::Disable);
-    let Plan { cohort, release, .. } = cluster.deploy(to("1.5.0", "prod"));
-    cluster.transition("web-1.1.0", Verb::Enable);
-    let verb = Verb::Withdraw { revert_to: ReleaseId::new("web-1.1.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
-    assert_eq!(cluster.warnings_of("web-2.0.0", verb), [Warning::CopyNotReverted(withdrawn.clone(), cohort)]);
-    let (catalog, device) = (cluster.catalog(), known("m1", "prod", None));
-    let statuses = Statuses::of_catalog(catalog.clone(), Default::default(), NOW);
-    assert!(statuses.of(&catalog.releases()[&withdrawn].body, None).to_string().contains("Those in cohort prod keep it"));
-    let targeting =
-        Targets::of(catalog, &catalog.releases()[&release].body, NOW).classify(catalog, &device, None, Some(&withdrawn));
-    assert_eq!((cluster.offer("m1", "prod", "2.0.0").as_str(), targeting), ("-", Targeting::Blocked(Reason::DowngradeBlocked)));
-}
-
-#[test]
-fn the_copy_of_a_paused_release_is_no_revert_target() {
-    let mut cluster = Cluster::with_split();
-    let revert_to = ReleaseId::new("web-2.0.0@prod").ok();
-    cluster.transition("web-prod-3.0.0", Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false });
-    cluster.transition("web-2.0.0", Verb::Pause);
-    assert_eq!(cluster.offer("m1", "prod", "3.0.0"), "-");
-    let (catalog, statuses) = (cluster.catalog(), Statuses::of_catalog(cluster.catalog().clone(), Default::default(), NOW));
-    let withdrawn = &catalog.releases()["web-prod-3.0.0"].body;
-    assert_eq!(statuses.of(withdrawn, None).command().unwrap(), "tidegate rollout withdraw web-prod-3.0.0 --revert");
-    let target = graph::revert_to(catalog, withdrawn, tidegate_machine::settings::CLUSTER_VERSION_MAX);
-    assert_eq!(target.unwrap().as_str(), "web-1.0.0@prod");
-}
-
-#[test]
-fn an_environment_keeps_a_version_that_it_was_deployed_when_another_reverts_it() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    cluster.deploy(new("2.0.0"));
-    cluster.deploy(to("1.5.0", "prod"));
-    cluster.deploy(NewRelease { supersede: true, ..to("2.0.0", "prod") });
-    let verb = Verb::Withdraw { revert_to: ReleaseId::new("web-1.0.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
-    cluster.transition("web-2.0.0", verb);
-    assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0", "-"]);
-}
-
-#[test]
-fn a_recall_warns_if_it_takes_the_target_of_a_rollback() {
-    let cluster = Cluster::with_versions(&["1.0.0", "2.0.0", "3.0.0"]);
-    let (catalog, id) = (cluster.catalog(), |text| ReleaseId::new(text).unwrap());
-    let warnings = |release| {
-        let mut bundle = catalog.bundles()[&catalog.releases()[&id(release)].body.bundle].body.clone();
-        bundle.state = tidegate_model::BundleState::Recalled;
-        let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
-        Vec::from_iter(Publications::of(&command, catalog).warnings(&types::Outcome::default(), catalog))
-    };
-    let lost = |from, to| vec![Warning::RollbackTargetRecalled(id(from), id(to))];
-    assert_eq!(
-        ["web-1.0.0", "web-2.0.0", "web-3.0.0"].map(warnings),
-        [lost("web-2.0.0", "web-1.0.0"), lost("web-3.0.0", "web-2.0.0"), vec![]]
-    );
 }

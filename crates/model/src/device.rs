@@ -15,6 +15,7 @@ use crate::validate::FieldErrors;
 pub const AUTHORITATIVE_ATTRIBUTES: [&str; 5] = ["cohort", "region", "env", "mf", "fd"];
 
 /// True for [`AUTHORITATIVE_ATTRIBUTES`]. A `match` is faster, and this runs for every attribute that a decision reads.
+#[inline]
 #[must_use]
 pub fn is_authoritative(name: &str) -> bool {
     matches!(name, "cohort" | "region" | "env" | "mf" | "fd")

@@ -81,12 +81,14 @@ impl DeviceRecord {
     }
 
     /// Whether it is active or decommissioned.
+    #[inline]
     #[must_use]
     pub fn state(&self) -> DeviceState {
         if Reader(self.field(Field::Numbers)).number() == 0 { DeviceState::Active } else { DeviceState::Decommissioned }
     }
 
     /// The greatest security epoch that it is known to have run.
+    #[inline]
     #[must_use]
     pub fn security_epoch(&self) -> u64 {
         let mut numbers = Reader(self.field(Field::Numbers));
@@ -95,6 +97,7 @@ impl DeviceRecord {
     }
 
     /// Its explicit cohort assignment.
+    #[inline]
     #[must_use]
     pub fn cohort(&self) -> Option<&str> {
         Some(self.field(Field::Cohort)).filter(|id| !id.is_empty())
@@ -173,6 +176,10 @@ struct Reader<'a>(&'a str);
 impl Reader<'_> {
     #[inline]
     fn peek_number(&self) -> (u64, usize) {
+        // Nearly all numbers take one character.
+        if let [byte @ ..MORE, ..] = *self.0.as_bytes() {
+            return (byte.into(), 1);
+        }
         let mut number = 0;
         for (at, byte) in self.0.bytes().enumerate() {
             number |= u64::from(byte % MORE) << (6 * at);

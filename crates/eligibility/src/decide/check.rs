@@ -88,14 +88,17 @@ pub(super) fn compatible(context: &Context<'_, '_>, view: &ReleaseView) -> Resul
 
 /// The first of the checks 8 to 10 that one of the requirements fails.
 pub(crate) fn incompatibility(requirements: &[Option<&Requirement>], facts: &Facts<'_>) -> Option<Reason> {
-    let all = || requirements.iter().flatten();
-    if !all().all(|it| fits_hardware(it, facts)) {
-        Some(Reason::IncompatibleHardware)
-    } else if !all().all(|it| fits_os(it, facts)) {
-        Some(Reason::IncompatibleOs)
-    } else {
-        (!all().all(|it| fits_frameworks(it, facts))).then_some(Reason::IncompatibleFramework)
-    }
+    let failure = |requirement: &&Requirement| {
+        if !fits_hardware(requirement, facts) {
+            Some(Reason::IncompatibleHardware)
+        } else if !fits_os(requirement, facts) {
+            Some(Reason::IncompatibleOs)
+        } else {
+            (!fits_frameworks(requirement, facts)).then_some(Reason::IncompatibleFramework)
+        }
+    };
+    // Reasons are ordered like the checks.
+    requirements.iter().flatten().filter_map(failure).min()
 }
 
 fn fits_hardware(requirement: &Requirement, facts: &Facts<'_>) -> bool {

@@ -42,6 +42,7 @@ pub(super) struct Context<'s, 'a> {
 }
 
 impl<'s: 'a, 'a> Context<'s, 'a> {
+    #[inline(always)]
     pub(super) fn new(
         view: &'s ProductView,
         product: &'s Product,
@@ -65,14 +66,13 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         let release = present(request.release).map(hashed);
         let bundle = present(request.bundle).filter(|id| tidegate_model::BundleId::is_valid(id)).map(hashed);
         let reported = version::reported(request.version);
-        let named =
-            cohort.zip(reported).and_then(|(cohort, text)| Some(&cohort.graph.node(position::by_name(view, cohort, text)?).view));
+        let named = cohort.zip(reported).and_then(|(cohort, text)| position::by_name(view, cohort, text));
         // A build ID stands for the version of its release, even if it looks like a number.
-        let reported_version = match named {
-            Some(named) => named.version(),
+        let reported_version = match cohort.zip(named) {
+            Some((cohort, named)) => cohort.graph.node(named).view.version(),
             None => reported.and_then(|text| VersionRef::read(view.scheme, text, owned)),
         };
-        let software = Reported { release, bundle, text: reported, version: reported_version };
+        let software = Reported { release, bundle, text: reported, named, version: reported_version };
         let place = cohort.map_or(GraphPosition::default(), |cohort| position::locate(view, product, cohort, &software));
         // The reported release is usually the located one, which saves a lookup.
         let here = place.current.and_then(|node| Some(&*cohort?.graph.node(node).view));
@@ -179,6 +179,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
     }
 
     /// True if somebody must agree before this device installs the release.
+    #[inline]
     pub(super) fn needs_user(&self, view: &ReleaseView) -> bool {
         let asks = match &view.install {
             Install::Ask => true,
@@ -224,6 +225,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
 /// The cohort: of the record; else of the earliest created cohort with a rule that matches; else, for a device without a
 /// record, the one it names; else the default one. A record that names a cohort which is not there puts it in none:
 /// falling through could hand it somebody else's releases.
+#[inline]
 fn cohort<'s>(
     view: &'s ProductView,
     product: &Product,

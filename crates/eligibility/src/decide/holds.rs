@@ -112,8 +112,11 @@ impl Active {
     }
 
     /// The union of both sets.
+    #[inline]
     pub(super) fn with(mut self, other: &Self) -> Self {
-        (0..CLASSES.len()).filter(|at| other.classes & 1 << at != 0).for_each(|at| self.add(at, other.until[at]));
+        if !other.is_free() {
+            (0..CLASSES.len()).filter(|at| other.classes & 1 << at != 0).for_each(|at| self.add(at, other.until[at]));
+        }
         self
     }
 

@@ -52,11 +52,14 @@ pub(super) struct Reported<'a> {
     /// Its version as text, and its place in the order.
     pub(super) text: Option<&'a str>,
     pub(super) version: Option<VersionRef<'a>>,
+    /// The result of [`by_name`] for that text.
+    pub(super) named: Option<usize>,
 }
 
 /// Malformed or unknown values fall through to the next source.
+#[inline(always)]
 pub(super) fn locate(view: &ProductView, product: &Product, cohort: &CohortView, reported: &Reported<'_>) -> GraphPosition {
-    let Reported { release, bundle, text, version } = *reported;
+    let Reported { release, bundle, text, version, named } = *reported;
     let natural = text.filter(|_| view.scheme == Scheme::Natural);
     let graph = &cohort.graph;
     let at = |node, by| GraphPosition { current: Some(node), by: Some(by), ..GraphPosition::default() };
@@ -68,7 +71,7 @@ pub(super) fn locate(view: &ProductView, product: &Product, cohort: &CohortView,
         return at(node, By::Bundle);
     }
     let by_order = || version.and_then(|version| graph.of_version(&version)).or_else(|| without_metadata(cohort, natural?));
-    if let Some(node) = text.and_then(|text| by_name(view, cohort, text)) {
+    if let Some(node) = named {
         return at(node, By::VersionOfRelease);
     }
     if let Some(node) = (product.version_identifies_release == Some(true)).then(by_order).flatten() {

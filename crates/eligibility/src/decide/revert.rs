@@ -83,7 +83,8 @@ fn from_parent<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
     let parent = context.view.parent_of(context.cohort?)?;
     let release = present(context.facts.request.release).map(|id| (id, KeyHash::of(id)));
     let text = crate::version::reported(context.facts.request.version);
-    let software = position::Reported { release, bundle: context.bundle, text, version: context.reported_version };
+    let named = text.and_then(|text| position::by_name(context.view, parent, text));
+    let software = position::Reported { release, bundle: context.bundle, text, named, version: context.reported_version };
     let place = position::locate(context.view, context.product, parent, &software);
     across(context, parent, parent.graph.node(place.current?))
 }

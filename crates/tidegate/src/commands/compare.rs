@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_check::CheckRequest;
 use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::eligibility::Snapshot;
 use tidegate_client::{Client, Consistency, DeviceFilter, Run};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Command, Object, ProductId, ReleaseId, Timestamp, Transition, Verb, version_of};
+use tidegate_model::{Command, DeviceKey, Object, ProductId, ReleaseId, Timestamp, Transition, Verb, version_of};
 use tidegate_planning::comparison::{self, Decision, FleetComparison};
 
 use crate::cli::{Fleet, Output};
@@ -19,6 +20,10 @@ use crate::manifests::Manifests;
 use crate::output::{columns, map, note, number, print, text};
 use crate::time;
 use crate::time::parse_instant;
+
+/// Up to this many registered devices are read one by one, because a listing also reads all unregistered ones.
+const LOOKUPS_MAX: usize = 2_000;
+const LOOKUPS_IN_FLIGHT_MAX: usize = 32;
 
 /// Whether `--devices` is set. Without it, only table output compares, and only the registered devices of the changed products.
 pub fn is_requested(fleet: &Fleet) -> bool {
@@ -101,7 +106,7 @@ async fn registered(
     let (mut listed, mut known) = (None, BTreeMap::new());
     for (product, record) in records.iter().filter(|(product, _)| is_included(product)) {
         if defaults.release.is_none() && listed.replace(product) != Some(product) {
-            known = last_checks(client, product).await;
+            known = last_checks(client, product, before).await;
         }
         let KnownDevice { runs, mut attributes, .. } = known.remove(record.key()).unwrap_or_default();
         attributes.extend(record.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -120,8 +125,15 @@ async fn registered(
 }
 
 /// What the devices of a product reported last. The comparison goes on without that if the cluster cannot tell.
-async fn last_checks(client: &Client, product: &ProductId) -> BTreeMap<String, KnownDevice> {
-    let known = client.known_devices(product, &DeviceFilter::default(), DEVICES_MAX as usize, Consistency::Linearizable).await;
+async fn last_checks(client: &Client, product: &ProductId, before: &Snapshot) -> BTreeMap<String, KnownDevice> {
+    let own = before.catalog().records().iter().filter(|(of, _)| *of == product).take(LOOKUPS_MAX + 1);
+    let keys = Vec::from_iter(own.filter_map(|(_, record)| DeviceKey::new(record.key()).ok()));
+    let known = if keys.len() <= LOOKUPS_MAX {
+        let lookups = stream::iter(&keys).map(|key| client.known_device(product, key, Consistency::Linearizable));
+        lookups.buffered(LOOKUPS_IN_FLIGHT_MAX).try_collect().await
+    } else {
+        client.known_devices(product, &DeviceFilter::default(), DEVICES_MAX as usize, Consistency::Linearizable).await
+    };
     let known = known.inspect_err(|error| note(format!("warning: cannot read what {product} runs; say it with --on: {error}")));
     known.into_iter().flatten().filter(|it| it.registered).map(|it| (it.key.clone(), it)).collect()
 }

@@ -277,7 +277,10 @@ impl fmt::Display for Status {
         }
         let checks = &self.state.checks;
         if let (Some(reason), Some(result)) = (&self.reason, checks.responded_ms) {
-            line("answer", format!("{}, {}", sanitize(reason), relative_time(result.min(self.now - 1) - self.now)))?;
+            // The code reads as if it were about the installed version.
+            let subject =
+                if reason == "WITHDRAWN" { " (no update, because the server's latest release is withdrawn)" } else { "" };
+            line("answer", format!("{}{subject}, {}", sanitize(reason), relative_time(result.min(self.now - 1) - self.now)))?;
         }
         line("asks again", relative_time((checks.due_ms - self.now).max(0)))?;
         if self.is_opted_out {

@@ -66,7 +66,7 @@ reasons! {
     PositionUnknown "POSITION_UNKNOWN" "the device's position in the release graph is unknown",
     UpToDate "UP_TO_DATE" "there is nothing newer",
     DeadEnd "DEAD_END" "the release is a dead end: devices on it stay",
-    Withdrawn "WITHDRAWN" "the release was withdrawn",
+    Withdrawn "WITHDRAWN" "the latest release was withdrawn; the device may run another",
     NotAvailable "NOT_AVAILABLE" "the bundle is not complete",
     Recalled "RECALLED" "the bundle was recalled",
     Unsigned "UNSIGNED" "the bundle is not signed by an accepted key",

@@ -28,6 +28,7 @@ use super::apply;
 use super::outcomes::outcomes;
 use super::release::operation;
 use super::replay::replay;
+use crate::cli::rollout::IfNeeded;
 use crate::cli::{self, Output, Rollout, TransitionArgs};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
@@ -92,20 +93,20 @@ async fn change(client: &Client, output: Output, command: &Rollout, on: &Transit
     if !is_confirmed(command) && confirm::is_interactive() {
         confirm_full_exposure(client, &transition).await?;
     }
-    let done = states_if_needed(command);
     match submit(client, &transition, &on.request).await? {
         Ok(moved) => announce(client, output, &transition, &moved).await,
-        Err(error) if !done.is_empty() && error.code() == "ILLEGAL_TRANSITION" => {
+        Err(error) if let (Some((repeat, done)), "ILLEGAL_TRANSITION") = (states_if_needed(command), error.code()) => {
             let (release, moved) = current(client, &transition.release).await?;
-            if !done.contains(&release.rollout.state) {
-                return Err(error.into());
-            }
-            report_unchanged(client, output, &release, &moved).await;
-        }
-        Err(error) if matches!(command, Rollout::Pause { .. }) && error.code() == "ILLEGAL_TRANSITION" => {
-            let is_completed = lookup::release(client, &transition.release).await?.rollout.state == RolloutState::Completed;
-            let hint = format!("\n  to stop offering it: tidegate rollout disable {}", transition.release);
-            return Err(if is_completed { Failure::Refused(format!("{}{hint}", Failure::from(error))) } else { error.into() });
+            let hint = match release.rollout.state {
+                state if done.contains(&state) && repeat.if_needed => {
+                    report_unchanged(client, output, &release, &moved).await;
+                    return Ok(());
+                }
+                state if done.contains(&state) => "nothing is left to do; with --if-needed, that is no error".to_owned(),
+                RolloutState::Completed => format!("to stop offering it: tidegate rollout disable {}", release.id),
+                _ => return Err(error.into()), // The error names the state.
+            };
+            return Err(Failure::Refused(format!("{}\n  {hint}", Failure::from(error))));
         }
         Err(error) if let (Verb::Promote { to, .. }, "ALREADY_EXISTS") = (&transition.verb, error.code()) => {
             return Err(Failure::Refused(format!("{error}\n  {}", promotion_hint(client, &transition.release, to).await?)));
@@ -128,15 +129,15 @@ async fn promotion_hint(client: &Client, source: &ReleaseId, to: &CohortId) -> O
 }
 
 /// The states in which a command with `--if-needed` has nothing to do. A repeated `publish` does not resume a paused rollout.
-fn states_if_needed(command: &Rollout) -> &'static [RolloutState] {
+fn states_if_needed(command: &Rollout) -> Option<(&IfNeeded, &'static [RolloutState])> {
     use RolloutState::{Active, Completed, Paused, RolledBack};
-    match command {
-        Rollout::Publish { repeat, .. } if repeat.if_needed => &[Active, Paused, Completed],
-        Rollout::Pause { repeat, .. } if repeat.if_needed => &[Paused, RolledBack],
-        Rollout::Resume { repeat, .. } if repeat.if_needed => &[Active, Completed],
-        Rollout::Complete { repeat, .. } if repeat.if_needed => &[Completed],
-        _ => &[], // No other command has the flag.
-    }
+    Some(match command {
+        Rollout::Publish { repeat, .. } => (repeat, &[Active, Paused, Completed]),
+        Rollout::Pause { repeat, .. } => (repeat, &[Paused, RolledBack]),
+        Rollout::Resume { repeat, .. } => (repeat, &[Active, Completed]),
+        Rollout::Complete { repeat, .. } => (repeat, &[Completed]),
+        _ => return None, // No other command has the flag.
+    })
 }
 
 /// A release, and the result of a transition that leaves it as it is.
@@ -149,7 +150,8 @@ async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Move
 
 async fn report_unchanged(client: &Client, output: Output, release: &Release, moved: &Moved) {
     report(output, &release.id, moved, None);
-    note(format!("nothing was changed: {} is {}", release.id, release.rollout.state.as_str()));
+    let state = if release.rollout.state == RolloutState::RolledBack { "withdrawn" } else { release.rollout.state.as_str() };
+    note(format!("nothing was changed: {} is {state}", release.id));
     if let Some(to) = &release.rollout.revert_to {
         describe_revert(client, &release.id).await;
         note(format!("to interrupt that: tidegate pause {} --version {to}", release.product));

@@ -59,6 +59,7 @@ pub use window::{window_error, window_is_readable};
 #[doc(hidden)]
 pub use {
     compiled::deadline, decide::decide_under, decide::hardware_of, decide::next_check::check_in_window, premises::Premises,
+    window::window_open_from,
 };
 // Its former name.
 #[doc(hidden)]

@@ -27,6 +27,12 @@ pub fn window_is_readable(window: &Window) -> bool {
     Openings::compile(window).is_some()
 }
 
+/// The first instant from `now` on at which the window is open.
+#[must_use]
+pub fn window_open_from(window: &Window, now: Timestamp) -> Option<Timestamp> {
+    Openings::compile(window)?.open_from(now)
+}
+
 /// A compiled window.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Openings {

@@ -5,7 +5,7 @@ mod placement;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Artifact, Catalog, CohortId, Release, RolloutState, board, version_of};
+use tidegate_model::{Artifact, Catalog, CohortId, ProductId, Release, RolloutState, board, version_of};
 
 pub use self::placement::Placement;
 use crate::plural;
@@ -56,6 +56,15 @@ pub fn lines<'c, S: Ord>(
     let mut lines = Vec::from_iter(lines.into_values());
     lines.sort_by_key(|line| (line.cohort, Reverse((line.releases[0].next.is_none(), line.releases[0].rollout.activated_at))));
     lines
+}
+
+/// Whether a version is above every published release of a cohort, so that its devices get none of them.
+pub fn is_ahead(catalog: &Catalog, product: &ProductId, cohort: &CohortId, version: &str) -> bool {
+    let Some(scheme) = catalog.products().get(product).map(|stored| stored.body.version_scheme) else { return false };
+    let parent = |it: &'_ Release| board::split(catalog, product, &it.cohort).map_or(&it.cohort, |(parent, _)| parent) == cohort;
+    let mut own =
+        catalog.releases().values().map(|stored| &stored.body).filter(|it| it.linked && it.product == *product && parent(it));
+    own.all(|it| version_of(catalog, it).is_some_and(|own| tidegate_eligibility::is_newer(scheme, version, own.as_str())))
 }
 
 impl Line<'_> {

@@ -90,6 +90,38 @@ async fn a_moved_device_is_not_back_while_its_cohort_offers_the_bad_version() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_names_a_moved_device_that_is_ahead_of_its_cohort() {
+    let site = site_with_moved_device().await;
+    assert_has(&site.run("status", 0).await.0, &["app 2.0.0 runs on 1 device in beta, which has only lower versions"]);
+    site.run("deploy FILE --product app --version 3.0.0 --cohort beta --no-wait", 0).await;
+    assert!(!site.run("status", 0).await.0.contains("lower versions"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_counts_the_devices_of_a_rollback() {
+    let site = site_with_moved_device().await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    assert_has(&site.run("status", 0).await.0, &["0 of 1 device back, 1 pending. Next: tidegate rollback app"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_without_a_way_back_needs_a_fix() {
+    let site = Site::start("").await;
+    site.run("deploy FILE --product new --version 1.0.0 --no-wait", 0).await;
+    site.run("rollback new --no-wait", 1).await;
+    assert_has(&site.run("status new", 0).await.0, &["Next: tidegate deploy FILE --product new --version NEXT --supersede"]);
+    site.run("deploy FILE --product new --version 1.0.1 --supersede --no-wait", 0).await;
+    assert_has(&site.run("status new", 0).await.0, &["Nothing needs attention"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_completion_names_the_flag_that_accepts_it() {
+    let site = Site::start("").await;
+    assert_has(&site.run("rollout complete app-1.0.0", 1).await.1, &["ILLEGAL_TRANSITION", "--if-needed"]);
+    site.run("rollout complete app-1.0.0 --if-needed", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_advice_for_a_moved_device_that_failed_names_its_own_release() {
     let site = site_with_moved_device().await;
     site.run("rollback app --cohort stable --no-wait", 0).await;
@@ -107,7 +139,15 @@ async fn status_names_the_window_of_a_rollout_in_progress() {
     site.cluster.apply(window).await;
     assert!(!site.run("status", 0).await.0.contains("window"));
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
-    assert_has(&site.run("status", 0).await.0, &["app has a maintenance window for all devices: ", " at 02:30 (UTC) for 1h"]);
+    assert_has(
+        &site.run("status", 0).await.0,
+        &["app has a maintenance window for all devices: ", " at 02:30 (UTC) for 1h; it "],
+    );
+    site.cluster.apply(&window.replace("30 2 * * *", "0 0 29 2 *").replace("1h", "1m")).await;
+    site.introduce(&ACTIVE).await;
+    let waits = || async { (site.status().await["status"]["cause"] == "TARGETS_BLOCKED").then_some(()) };
+    wait::until("the rollout waits for the window", TIMEOUT, waits).await;
+    assert_has(&site.run("status", 0).await.0, &["it opens next at 2", "-02-29T00:00:00", "Nothing needs attention"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -355,7 +395,8 @@ async fn devices_that_stay_on_a_withdrawn_version_need_attention() {
     site.run("rollout withdraw app-2.0.0", 0).await;
     assert_eq!(status(&site).await.1, 0);
     site.check("d1", "app-2.0.0").await;
-    let is_named = || async { site.run("status", 0).await.0.contains("devices that installed it keep it").then_some(()) };
+    let is_named =
+        || async { site.run("status", 0).await.0.contains("you run `tidegate rollback app --version app-2.0.0`").then_some(()) };
     wait::until("the status names the device", TIMEOUT, is_named).await;
     site.run("rollout withdraw app-2.0.0 --revert", 0).await;
     assert_eq!(status(&site).await.1, 1);

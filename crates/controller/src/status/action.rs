@@ -155,7 +155,11 @@ impl Status<'_> {
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout withdraw {} --revert", self.release.id),
             Action::Undo if self.no_rollback().is_some() && self.cause() != Cause::TargetsStranded => {
-                format!("rollout withdraw {}", self.release.id)
+                match self.state() {
+                    // It is stopped already, and a withdrawal could not be undone.
+                    State::Paused => format!("deploy FILE --product {} --version NEXT --supersede", self.release.product),
+                    _ => format!("rollout withdraw {}", self.release.id),
+                }
             }
             Action::Undo => {
                 let id = if matches!(self.state(), State::Withdrawn | State::Completed) { self.release.id.as_str() } else { id };

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use tidegate_machine::ReasonCode;
-use tidegate_model::{CellState, Ppm, RolloutState, Stage, StageState, Timestamp};
+use tidegate_machine::{ReasonCode, rollback};
+use tidegate_model::{CellState, Ppm, Release, RolloutState, Stage, StageState, Timestamp};
 
 use super::{Cause, Condition, Status};
 
@@ -193,8 +193,8 @@ impl Status<'_> {
         if rollout.state == RolloutState::Paused {
             let state = if rollout.gate_failed { "Stopped automatically" } else { "Paused" };
             let since = rollout.paused_at.map(|at| format!(" {}", when(at))).unwrap_or_default();
-            let how = if rollout.gate_failed { "it, or resume it with --acknowledge" } else { "or resume it" };
-            return format!("{state}{since}{because}; it stays paused until you withdraw {how}.");
+            let how = if rollout.gate_failed { " with --acknowledge" } else { "" };
+            return format!("{state}{since}{because}; it stays paused until you roll it back, deploy a fix, or resume it{how}.");
         }
         match &rollout.revert_to {
             Some(to) if self.has(Cause::RollbackFailed) => {
@@ -222,13 +222,18 @@ impl Status<'_> {
                 let newer = if self.release.next.as_ref().is_some_and(|next| next != to) { " or a newer release" } else { "" };
                 format!("Withdrawn{because}; {devices} that installed it are offered {to}{newer} {when}{except}.")
             }
-            None if let Some(refusal) = tidegate_machine::rollback::no_way_back(self.catalog, self.release) => {
+            None if let Some(refusal) = rollback::no_way_back(self.catalog, self.release) => {
                 format!("Withdrawn{because}; devices that installed it keep it until they get a fix, because {refusal}.")
             }
             None => {
-                format!(
-                    "Withdrawn{because}; devices that installed it keep it until you revert them or they get a newer release."
-                )
+                let Release { product, id, next, .. } = self.release;
+                // A plan reads all releases, so only the latest of a cohort gets one.
+                let plan = next.is_none().then(|| rollback::plan(self.catalog, self.release, rollback::Target::Default, false));
+                let way_back = match plan {
+                    Some(Err(refusal)) => format!(". `tidegate rollback` would refuse, because {refusal}"),
+                    Some(Ok(_)) | None => format!(", or you run `tidegate rollback {product} --version {id}`"),
+                };
+                format!("Withdrawn{because}; devices that installed it keep it until they get a newer release{way_back}.")
             }
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
+use tidegate_client::eligibility::window_open_from;
 use tidegate_client::{Client, Consistency};
 use tidegate_controller::scans::Census;
 use tidegate_controller::status::{Cause, State};
@@ -13,8 +14,9 @@ use tidegate_model::{
 };
 use tidegate_planning::overview::{self, Placement};
 use tidegate_planning::status::has_cause;
-use tidegate_planning::{diagnosis, holds};
+use tidegate_planning::{diagnosis, holds, plural};
 
+use super::rollout::status::rollback_progress;
 use super::rollout::{fetch, render};
 use super::which;
 use crate::cli::Output;
@@ -27,6 +29,8 @@ const PRODUCTS_IN_FLIGHT_MAX: usize = 8;
 /// Lines about what needs attention in a table. JSON has all.
 const ATTENTION_MAX: usize = 20;
 const SCANNED_DEVICES_MAX: u64 = 100_000;
+/// Rollbacks of one product whose devices are counted. Each count scans its fleet.
+const ROLLBACK_SCANS_MAX: usize = 3;
 const BAR_WIDTH: usize = 20;
 
 #[derive(Default)]
@@ -106,6 +110,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         map(row)
     };
     let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| shown_state(rollout));
+    let mut scans = 0..ROLLBACK_SCANS_MAX;
     for line in overview::lines(&catalog, releases(), |release| placement.own.get(&release.id).copied().unwrap_or(0), state) {
         let own =
             Vec::from_iter(line.releases.iter().filter_map(|release| Some((*release, *rollouts.get(release.id.as_str())?))));
@@ -119,22 +124,35 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         let stuck = own.iter().filter(|(release, rollout)| {
             needs_attention(release, rollout, placement.own.get(&release.id).is_some_and(|devices| *devices > 0))
         });
-        report.attention.extend(
-            stuck.map(|(release, rollout)| {
-                format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(rollout))
-            }),
-        );
+        for (release, rollout) in stuck {
+            let mut rollout = (*rollout).clone();
+            if has_cause(&rollout, Cause::RollbackIncomplete) && scans.next().is_some() {
+                rollout.message.extend(rollback_progress(client, release).await.map(|progress| format!(" {progress}.")));
+            }
+            report.attention.push(format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout)));
+        }
     }
     for ((cohort, version), devices) in &placement.foreign {
         report.rows.push(row([cohort.map_or("", CohortId::as_str), version, "", ""], *devices));
+        if let Some(cohort) = cohort.filter(|cohort| overview::is_ahead(&catalog, product, cohort, version)) {
+            report.attention.push(format!(
+                "{product} {version} runs on {} in {cohort}, which has only lower versions. Such a device gets no update until you \
+                 deploy a higher version there, move it back, or roll {version} back.",
+                plural(*devices as usize, "device")
+            ));
+        }
     }
     let others = total - placement.own.values().chain(placement.foreign.values()).sum::<u64>();
     report.rows.extend((others > 0).then(|| row(["", "other", "", ""], others)));
     report.attention.extend(freezes(&catalog));
     if rollouts.values().any(|it| has_cause(it, Cause::Window) && State::parse(&it.state) != Some(State::Completed)) {
         report.windows.extend(catalog.holds().values().map(|stored| &stored.body).filter_map(|hold| {
-            let times = holds::describe(hold.window.as_ref().filter(|_| hold.is_in_force(time::now()))?);
-            Some(format!("{product} has a maintenance window for {}: {times}", holds::audience(hold)))
+            let (window, now) = (hold.window.as_ref().filter(|_| hold.is_in_force(time::now()))?, time::now());
+            let next = match window_open_from(window, now)? {
+                at if at > now => format!("it opens next at {at}"),
+                _ => "it is open".to_owned(),
+            };
+            Some(format!("{product} has a maintenance window for {}: {}; {next}", holds::audience(hold), holds::describe(window)))
         }));
     }
     Ok(report)
@@ -166,6 +184,10 @@ fn needs_attention(release: &Release, rollout: &RolloutSummary, is_installed: bo
         // A freeze has a line of its own.
         _ if has(Cause::Frozen) && release.rollout.state != RolloutState::Paused => false,
         Some(State::Paused) => true,
+        // So has a window, and waiting for it is normal.
+        Some(State::Running) if rollout.cause == Cause::TargetsBlocked.as_str() => {
+            !has(Cause::Window) || has(Cause::DevicesHeld) || has(Cause::Pinned)
+        }
         _ => release.next.is_none() && (render::obstacle(rollout).is_some() || has(Cause::AwaitingApproval)),
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tidegate_admin::Admin;
-use tidegate_distribution::incoming::{self, AdminCalls, Protocols};
-use tidegate_distribution::{ShutdownLayer, Snapshots};
+use tidegate_distribution::incoming::{self, Protocols};
+use tidegate_distribution::{AdminCalls, Snapshots, end_at_shutdown};
 use tidegate_platform::{Listener, Spawner};
 use tidegate_proto::FILE_DESCRIPTOR_SET;
 use tidegate_proto::edge::v1::snapshot_service_server::SnapshotServiceServer;
@@ -15,7 +15,6 @@ use tokio::sync::{Semaphore, watch};
 use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 use tonic_health::server::{HealthReporter, HealthService};
-use tower::Layer as _;
 
 use crate::dispatch::Dispatch;
 use crate::edge::EdgeOrigin;
@@ -67,7 +66,6 @@ pub fn serve(
         logins: Semaphore::new(crate::limits::LOGINS_MAX),
     });
     let service = tower::service_fn(move |request| Arc::clone(&dispatch).respond(request).map(Ok));
-    let shutdown = ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || to_status(RequestError::NotReady) };
-    incoming::serve(listener, AdminCalls::new(shutdown.layer(service)), Protocols::GrpcAndHttp1, connections_max, spawner, stop)
-        .boxed()
+    let calls = end_at_shutdown(AdminCalls::new(service), ENDLESS, stop.clone(), || to_status(RequestError::NotReady));
+    incoming::serve(listener, calls, Protocols::GrpcAndHttp1, connections_max, spawner, stop).boxed()
 }

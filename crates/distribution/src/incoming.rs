@@ -5,20 +5,17 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
 
-use http::{Request, Response};
 use tidegate_platform::{Accepted, Io, Listener, Spawner, unless_stopped};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio_stream::StreamExt as _;
-use tonic::body::Body;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tower::layer::layer_fn;
-use tower::util::BoxCloneSyncService;
 
 use crate::limits::{ADMIN_PING, ADMIN_STREAMS_MAX};
-use crate::shutdown::is_true;
+use crate::shutdown::{AdminCalls, is_true};
 
 /// An accepted connection with its permit.
 struct AdminIo {
@@ -41,9 +38,6 @@ impl AsyncRead for AdminIo {
 }
 
 tidegate_platform::forward_async_write!(AdminIo);
-
-/// The service behind an admin listener.
-pub type AdminCalls = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
 /// The protocols of an admin listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

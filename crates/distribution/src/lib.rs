@@ -41,7 +41,7 @@ pub use reporter::{ReportError, Reporter, with_full_quota};
 pub use roots::Roots;
 pub use scope::Scope;
 pub use serve::Snapshots;
-pub use shutdown::{ShutdownLayer, end_stream_when};
+pub use shutdown::{AdminCalls, end_at_shutdown, end_stream_when};
 pub use status_stream::{StatusSender, StatusStream, status_stream};
 pub use stops::{Stop, StopCode, Subject};
 pub use trust::Guards;

@@ -1,5 +1,6 @@
 //! Ends long-lived streams at shutdown, so that they do not delay the drain and clients fail over promptly.
 
+use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context as TaskContext, Poll};
@@ -10,62 +11,28 @@ use http_body::Frame;
 use tokio::sync::watch;
 use tonic::Status;
 use tonic::body::Body;
-use tower::{Layer, Service};
+use tower::util::BoxCloneSyncService;
+use tower::{ServiceExt as _, service_fn};
 
-/// Ends the response streams of some calls at shutdown.
-#[derive(Clone)]
-pub struct ShutdownLayer {
-    /// Paths of the long-lived calls.
-    pub endless: &'static [&'static str],
-    /// Turns true at shutdown.
-    pub closing: watch::Receiver<bool>,
-    /// The final status.
-    pub status: fn() -> Status,
-}
+/// The service behind an admin listener.
+pub type AdminCalls = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
-impl<S> Layer<S> for ShutdownLayer {
-    type Service = ShutdownService<S>;
-
-    fn layer(&self, inner: S) -> ShutdownService<S> {
-        ShutdownService { layer: self.clone(), inner }
-    }
-}
-
-/// The service of a [`ShutdownLayer`].
-#[derive(Clone)]
-pub struct ShutdownService<S> {
-    layer: ShutdownLayer,
-    inner: S,
-}
-
-impl<S, B> Service<Request<B>> for ShutdownService<S>
-where
-    S: Service<Request<B>, Response = Response<Body>> + Send,
-    S::Future: Send + 'static,
-{
-    type Response = S::Response;
-    type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<S::Response, S::Error>> + Send>>;
-
-    fn poll_ready(&mut self, context: &mut TaskContext<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
-    }
-
-    fn call(&mut self, request: Request<B>) -> Self::Future {
-        let is_endless = self.layer.endless.contains(&request.uri().path());
-        let response = self.inner.call(request);
-        if !is_endless {
-            return Box::pin(response);
-        }
-        let ShutdownLayer { mut closing, status, .. } = self.layer.clone();
-        Box::pin(async move {
-            let closed = async move {
-                is_true(&mut closing).await;
-                status()
-            };
-            response.await.map(|response| end_stream_when(response, closed))
-        })
-    }
+/// Wraps `inner`, so that the response streams at the paths in `endless` end with `status` once `closing` turns true.
+pub fn end_at_shutdown(
+    inner: AdminCalls,
+    endless: &'static [&'static str],
+    closing: watch::Receiver<bool>,
+    status: fn() -> Status,
+) -> AdminCalls {
+    AdminCalls::new(service_fn(move |request: Request<Body>| {
+        let is_endless = endless.contains(&request.uri().path());
+        let (response, mut closing) = (inner.clone().oneshot(request), closing.clone());
+        let closed = async move {
+            is_true(&mut closing).await;
+            status()
+        };
+        async move { response.await.map(|response| if is_endless { end_stream_when(response, closed) } else { response }) }
+    }))
 }
 
 /// Resolves when shutdown is signaled, or the sender is dropped.
@@ -108,9 +75,8 @@ impl http_body::Body for InterruptibleBody {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use std::convert::Infallible;
-
     use http_body::Body as _;
+    use tower::Service as _;
 
     use super::*;
 
@@ -133,11 +99,10 @@ mod tests {
     #[tokio::test]
     async fn only_long_lived_streams_end_at_shutdown() {
         let (close, closing) = watch::channel(false);
-        let layer = ShutdownLayer { endless: &["/a/Watch"], closing, status: || Status::unavailable("stops") };
-        let inner = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::new(InfiniteBody))) });
-        let mut service = layer.layer(inner);
+        let inner = AdminCalls::new(service_fn(|_| async { Ok(Response::new(Body::new(InfiniteBody))) }));
+        let mut service = end_at_shutdown(inner, &["/a/Watch"], closing, || Status::unavailable("stops"));
         let mut open = async |path: &str| {
-            let request = Request::builder().uri(path).body(()).unwrap();
+            let request = Request::builder().uri(path).body(Body::empty()).unwrap();
             service.call(request).await.unwrap().into_body()
         };
         let (mut endless, mut finite) = (open("/a/Watch").await, open("/a/Export").await);

@@ -186,7 +186,7 @@ async fn serve(origin: &Arc<FakeOrigin>) -> Served {
     let listener = Platform::system().network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let address = listener.local_addr().unwrap();
     let (stop, stopping) = watch::channel(false);
-    let calls = incoming::AdminCalls::new(SnapshotServiceServer::new(Snapshots(Arc::clone(origin))));
+    let calls = tidegate_distribution::AdminCalls::new(SnapshotServiceServer::new(Snapshots(Arc::clone(origin))));
     let spawner = Arc::clone(&origin.platform.spawner);
     let task =
         tokio::spawn(

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use http::{Request, Response};
 use subtle::ConstantTimeEq as _;
-use tidegate_distribution::incoming::{AdminCalls, Protocols};
-use tidegate_distribution::{Authorization, ShutdownLayer, Snapshots, end_stream_when, incoming};
+use tidegate_distribution::incoming::Protocols;
+use tidegate_distribution::{AdminCalls, Authorization, Snapshots, end_at_shutdown, end_stream_when, incoming};
 use tidegate_platform::Listener;
 use tidegate_proto::edge::v1::snapshot_service_server::SnapshotServiceServer;
 use tokio::sync::watch;
@@ -19,7 +19,7 @@ use tonic::body::Body;
 use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 use tonic_health::server::{HealthReporter, HealthService};
-use tower::{Layer as _, ServiceExt as _};
+use tower::ServiceExt as _;
 
 use crate::limits::ADMIN_CONNECTIONS_MAX;
 use crate::origin::EdgeOrigin;
@@ -43,12 +43,11 @@ pub(crate) async fn serve(
 ) -> std::io::Result<()> {
     let spawner = Arc::clone(&shared.platform.spawner);
     let expected = shared.authorization.clone();
-    let ending =
-        ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || Status::unavailable("this edge is shutting down") };
     let origin = EdgeOrigin { shared, closing: stop.clone() };
     let health = HealthServer::new(HealthService::from_health_reporter(health));
     let routes = Routes::new(SnapshotServiceServer::new(Snapshots(Arc::new(origin)))).add_service(health).prepare();
-    let inner = AdminCalls::new(ending.layer(routes));
+    let inner =
+        end_at_shutdown(AdminCalls::new(routes), ENDLESS, stop.clone(), || Status::unavailable("this edge is shutting down"));
     let calls = tower::service_fn(move |request| authorize(expected.clone(), inner.clone(), request));
     incoming::serve(listener, AdminCalls::new(calls), Protocols::Grpc, ADMIN_CONNECTIONS_MAX, spawner, stop).await
 }

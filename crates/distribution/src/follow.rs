@@ -16,7 +16,7 @@ use tonic::Streaming;
 
 use crate::batch::Batch;
 use crate::limits::{PROBES_MAX, READ_TIMEOUT};
-use crate::replica::{Recovery, Replica, ReplicaError, Step, VerifiedCatalog};
+use crate::replica::{Replica, ReplicaError, Step, VerifiedCatalog};
 use crate::stops::Stop;
 use crate::trust::Guards;
 use crate::upstream::{StreamError, Upstreams};
@@ -139,7 +139,7 @@ impl<S: Sink> Following<S> {
             let delay = backoff.ended(kind, ages.was_proven, self.platform.random.u64());
             let upstream = &self.upstreams.address(number);
             self.sink.on_event(Event::Disconnected { upstream, reason: &ended, delay });
-            let is_same = matches!(&ended, StreamError::Refused(refused) if refused.recovery() == Recovery::FullSnapshot);
+            let is_same = matches!(&ended, StreamError::Refused(refused) if refused.needs_full_snapshot());
             if !is_same {
                 number = (number + 1) % self.upstreams.count();
             }

@@ -65,15 +65,6 @@ pub enum Step {
     },
 }
 
-/// How to continue after an error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recovery {
-    /// Request a full snapshot.
-    FullSnapshot,
-    /// Try another upstream.
-    NextUpstream,
-}
-
 /// Why a message was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplicaError {
@@ -136,16 +127,16 @@ pub enum ReplicaError {
 }
 
 impl ReplicaError {
-    /// How to continue.
+    /// Whether a full snapshot from the same upstream helps. If not, another upstream must be tried.
     #[must_use]
-    pub fn recovery(&self) -> Recovery {
+    pub fn needs_full_snapshot(&self) -> bool {
         match self {
-            Self::MissingBase { .. } | Self::HashMismatch { .. } => Recovery::FullSnapshot,
+            Self::MissingBase { .. } | Self::HashMismatch { .. } => true,
             Self::OtherCluster { .. }
             | Self::Older { .. }
             | Self::Differs { .. }
             | Self::Schema { .. }
-            | Self::Malformed { .. } => Recovery::NextUpstream,
+            | Self::Malformed { .. } => false,
         }
     }
 
@@ -223,7 +214,7 @@ impl Replica {
         let step = self.dispatch(message);
         if let Err(refused) = &step {
             (self.partial, self.pending) = (None, None);
-            self.needs_full_snapshot = refused.recovery() == Recovery::FullSnapshot;
+            self.needs_full_snapshot = refused.needs_full_snapshot();
         }
         step
     }

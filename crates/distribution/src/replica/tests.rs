@@ -210,7 +210,7 @@ fn an_older_catalog_is_refused_and_another_upstream_asked() {
     let older = FullSnapshot::of(CLUSTER, history.points[1].clone(), &Scope::default()).next().unwrap();
     let refused = replica.apply(older).unwrap_err();
     assert!(matches!(refused, ReplicaError::Older { theirs: 4, ours: 7, .. }), "{refused}");
-    assert_eq!(refused.recovery(), Recovery::NextUpstream);
+    assert!(!refused.needs_full_snapshot());
     assert_eq!(replica.verified().unwrap().stamp.config_version, 7);
 }
 
@@ -235,7 +235,7 @@ fn another_cluster_is_refused_whatever_it_sends() {
     for message in FullSnapshot::of(CLUSTER + 1, history.points[3].clone(), &Scope::default()).take(1) {
         let refused = replica.apply(message).unwrap_err();
         assert_eq!(refused, ReplicaError::OtherCluster { ours: CLUSTER, theirs: CLUSTER + 1 });
-        assert_eq!(refused.recovery(), Recovery::NextUpstream);
+        assert!(!refused.needs_full_snapshot());
     }
 }
 
@@ -244,7 +244,7 @@ fn a_missing_base_triggers_a_full_snapshot() {
     let (history, mut replica) = part_way();
     let gap = crate::serve::delta(CLUSTER, 100, &history.batches[2], &history.points[3], &Scope::default(), None);
     let refused = replica.apply(Message::Delta(gap)).unwrap_err();
-    assert_eq!(refused.recovery(), Recovery::FullSnapshot);
+    assert!(refused.needs_full_snapshot());
     assert!(replica.open().have.is_none(), "the next stream begins from nothing");
     for message in stream(&history, &Scope::default(), None, 3, &[]) {
         replica.apply(message).unwrap();

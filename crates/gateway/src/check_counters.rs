@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 use tidegate_eligibility::Reason;
 
 use crate::latency_buckets;
@@ -25,15 +27,19 @@ impl Transport {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct CheckLabels {
-    pub(crate) transport: Transport,
+struct CheckLabels {
+    transport: Transport,
     /// A reason code, or the code of an error: both are fixed sets.
-    pub(crate) reason: &'static str,
+    reason: &'static str,
 }
 
 /// Clones share the counters.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CheckCounters(Arc<[ThreadCounters; SHARDS]>);
+pub(crate) struct CheckCounters {
+    shards: Arc<[ThreadCounters; SHARDS]>,
+    /// Errors are rare, so they need no shards.
+    refused: Family<CheckLabels, Counter>,
+}
 
 /// One shard, aligned to prevent false sharing.
 #[derive(Debug)]
@@ -65,23 +71,31 @@ fn shard() -> usize {
 impl CheckCounters {
     /// Records a decision and its latency.
     pub(crate) fn decided(&self, transport: Transport, reason: Reason, latency: Duration) {
-        self.0[shard()].decided[transport as usize][reason as usize].fetch_add(1, Ordering::Relaxed);
+        self.shards[shard()].decided[transport as usize][reason as usize].fetch_add(1, Ordering::Relaxed);
         self.observe_latency(latency);
     }
 
-    pub(crate) fn observe_latency(&self, latency: Duration) {
+    /// Records an error and its latency.
+    pub(crate) fn refused(&self, transport: Transport, code: &'static str, latency: Duration) {
+        self.refused.get_or_create(&CheckLabels { transport, reason: code }).inc();
+        self.observe_latency(latency);
+    }
+
+    fn observe_latency(&self, latency: Duration) {
         let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-        let shard = &self.0[shard()];
+        let shard = &self.shards[shard()];
         shard.buckets[latency_buckets::bucket(nanos)].fetch_add(1, Ordering::Relaxed);
         shard.nanos.fetch_add(nanos, Ordering::Relaxed);
     }
 
     fn sum(&self, count: impl Fn(&ThreadCounters) -> &AtomicU64) -> u64 {
-        self.0.iter().map(|shard| count(shard).load(Ordering::Relaxed)).fold(0, u64::wrapping_add)
+        self.shards.iter().map(|shard| count(shard).load(Ordering::Relaxed)).fold(0, u64::wrapping_add)
     }
+}
 
-    /// Writes a counter for each transport and reason that was counted.
-    pub(crate) fn encode_decided(&self, encoder: &mut MetricEncoder<'_>) -> Result<(), fmt::Error> {
+impl EncodeMetric for CheckCounters {
+    /// Writes a counter for each transport and reason or error that was counted.
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result<(), fmt::Error> {
         for transport in Transport::ALL {
             for reason in Reason::ALL {
                 let count = self.sum(|shard| &shard.decided[transport as usize][*reason as usize]);
@@ -91,7 +105,11 @@ impl CheckCounters {
                 }
             }
         }
-        Ok(())
+        self.refused.encode(encoder)
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Counter
     }
 }
 

@@ -109,10 +109,10 @@ pub struct Gateway {
     downloads: Arc<Downloads>,
     enroller: Arc<Enroller>,
     cup_keys: Arc<CupKeys>,
-    device_verifier: Option<Arc<DeviceVerifier>>,
+    pub(crate) device_verifier: Option<Arc<DeviceVerifier>>,
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
-    options: GatewayOptions,
+    pub(crate) options: GatewayOptions,
     listener: Listener,
     in_flight: AtomicUsize,
     /// Limits warnings about TLS handshakes on a plaintext listener.
@@ -182,10 +182,6 @@ impl Gateway {
         Self { device_verifier: verifier.map(Arc::new), ..self }
     }
 
-    pub(crate) fn device_verifier(&self) -> Option<&Arc<DeviceVerifier>> {
-        self.device_verifier.as_ref()
-    }
-
     /// Splits into a gateway for devices and one for a separate status listener, with the dashboard and metrics.
     #[must_use]
     pub fn split(self) -> (Self, Self) {
@@ -251,10 +247,6 @@ impl Gateway {
 
     pub(crate) fn metrics(&self) -> &Metrics {
         self.check_service.metrics()
-    }
-
-    pub(crate) fn connections_max(&self) -> usize {
-        self.options.connections_max
     }
 
     pub(crate) fn warn_about_tls(&self, peer: SocketAddr) {
@@ -423,7 +415,7 @@ impl Gateway {
         match self.with_load_shedding(pin!(grpc.call(request))).await {
             Ok(response) => response.unwrap_or_else(|never| match never {}).map(Body::Grpc),
             Err(refusal) => {
-                self.metrics().check_refused(Transport::Grpc, refusal.code(), Duration::ZERO);
+                self.metrics().checks.refused(Transport::Grpc, refusal.code(), Duration::ZERO);
                 refusal.to_grpc().into_http()
             }
         }

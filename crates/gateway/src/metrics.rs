@@ -1,43 +1,21 @@
 //! All metrics of this crate. No label contains a device, a product or any other client-controlled value.
 
-use std::fmt;
 use std::time::Duration;
 
-use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
-use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tidegate_eligibility::Reason;
 
-use crate::check_counters::{CheckCounters, CheckLabels, DurationHistogram, Transport};
+use crate::check_counters::{CheckCounters, DurationHistogram, Transport};
 use crate::problem::Refusal;
 use crate::source::IngestCounts;
-
-/// Combines the sharded decision counters with the rare errors.
-#[derive(Debug)]
-struct Checks {
-    counters: CheckCounters,
-    refused: Family<CheckLabels, Counter>,
-}
-
-impl EncodeMetric for Checks {
-    fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result<(), fmt::Error> {
-        self.counters.encode_decided(&mut encoder)?;
-        self.refused.encode(encoder)
-    }
-
-    fn metric_type(&self) -> MetricType {
-        MetricType::Counter
-    }
-}
 
 /// Counters and gauges of one gateway.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
-    counters: CheckCounters,
-    refused: Family<CheckLabels, Counter>,
+    pub(crate) checks: CheckCounters,
     pub(crate) probes_waited: Counter,
     pub(crate) shed: Counter,
     /// By `outcome`: `accepted`, `duplicate`, `queued`, `discarded`, or the error code of a rejected request.
@@ -53,12 +31,8 @@ impl Metrics {
         let build = prometheus_client::metrics::info::Info::new(vec![("version", tidegate_platform::build::get())]);
         registry.register("tidegate_build", "The version and commit of this process", build);
         let this = Self::default();
-        registry.register(
-            "tidegate_gateway_checks",
-            "Checks served, by transport and reason or error code",
-            Checks { counters: this.counters.clone(), refused: this.refused.clone() },
-        );
-        let latency = DurationHistogram(this.counters.clone());
+        registry.register("tidegate_gateway_checks", "Checks served, by transport and reason or error code", this.checks.clone());
+        let latency = DurationHistogram(this.checks.clone());
         registry.register("tidegate_gateway_check_seconds", "Check latency, from request headers to response", latency);
         registry.register(
             "tidegate_gateway_probes_waited",
@@ -80,21 +54,12 @@ impl Metrics {
         this
     }
 
-    pub(crate) fn check_decided(&self, transport: Transport, reason: Reason, latency: Duration) {
-        self.counters.decided(transport, reason, latency);
-    }
-
     #[inline]
     pub(crate) fn check_ended<T>(&self, transport: Transport, result: &Result<(Reason, T), Refusal>, latency: Duration) {
         match result {
-            Ok((reason, _)) => self.check_decided(transport, *reason, latency),
-            Err(refusal) => self.check_refused(transport, refusal.code(), latency),
+            Ok((reason, _)) => self.checks.decided(transport, *reason, latency),
+            Err(refusal) => self.checks.refused(transport, refusal.code(), latency),
         }
-    }
-
-    pub(crate) fn check_refused(&self, transport: Transport, code: &'static str, latency: Duration) {
-        self.refused.get_or_create(&CheckLabels { transport, reason: code }).inc();
-        self.counters.observe_latency(latency);
     }
 
     pub(crate) fn events_ingested(&self, counts: IngestCounts) {

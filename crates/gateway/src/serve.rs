@@ -44,7 +44,7 @@ pub async fn serve(
     spawner: Arc<dyn Spawner>,
     mut shutdown: watch::Receiver<bool>,
 ) -> std::io::Result<()> {
-    let slots = Arc::new(Semaphore::new(gateway.connections_max()));
+    let slots = Arc::new(Semaphore::new(gateway.options.connections_max));
     let tracker = Arc::new(ConnectionTracker::default());
     // Each connection holds a receiver, so `closed` resolves after the last one.
     let (all_closed, present) = watch::channel(());
@@ -68,7 +68,7 @@ pub async fn serve(
         let (gateway, builder, tracked, present) = (Arc::clone(&gateway), Arc::clone(&builder), tracker.track(), present.clone());
         let Accepted { io, peer, worker, identity } = accepted;
         let task = async move {
-            let client = Client::identify(gateway.device_verifier(), identity.as_ref());
+            let client = Client::identify(gateway.device_verifier.as_ref(), identity.as_ref());
             connection((io, peer, client), &gateway, &builder, tracked).await;
             gateway.metrics().connections.dec();
             drop((slot, present));

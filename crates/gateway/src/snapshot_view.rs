@@ -110,7 +110,7 @@ impl<'a> SnapshotView<'a> {
         let outcome = CheckOutcome::of(verdict.reason, verdict.offer.as_ref().and_then(Offer::release), verdict.queued_in);
         let (request, token) = (BorrowedRequest::from(request), self.origin.device_token());
         self.checks.source().record_sighting(self.catalog(), &request.as_request(), outcome, &token, self.now);
-        self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
+        self.checks.metrics().checks.decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 
     /// Decides what a cohort offers to a reader that identifies no device.

@@ -50,7 +50,7 @@ fn toml_value(kind: Kind, raw: &Raw) -> String {
             let items: Vec<String> = text.split(',').map(|item| toml_text(item.trim())).collect();
             format!("[{}]", items.join(", "))
         }
-        _ => toml_text(&text), // All other kinds are strings.
+        Kind::Text | Kind::Number | Kind::Switch => toml_text(&text),
     }
 }
 

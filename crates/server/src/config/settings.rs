@@ -1,26 +1,16 @@
 //! The table of node settings. File keys, environment variables and flags all derive from it.
 
-/// The syntax of a setting's value.
+/// The TOML type in which a setting is printed. Its syntax is checked by validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Any text.
+    /// A string, such as a path, an address or a duration.
     Text,
-    /// A path; a leading `~/` is the home directory.
-    Path,
-    /// `ADDRESS:PORT` to bind.
-    SocketAddress,
-    /// `HOST:PORT` to connect to.
-    HostPort,
     /// An integer.
     Number,
-    /// A duration, such as `200ms`, `5s` or `1m30s`.
-    Duration,
     /// `true` or `false`.
     Switch,
     /// A list of `HOST:PORT`, comma-separated in flags and variables.
     HostPorts,
-    /// One of these words.
-    Word(&'static [&'static str]),
 }
 
 /// One setting.
@@ -28,7 +18,7 @@ pub enum Kind {
 pub struct Setting {
     /// Dotted key in the file. Flag and environment variable derive from it.
     pub key: &'static str,
-    /// The syntax of its value.
+    /// The type of its value.
     pub kind: Kind,
     /// The default. If there is none, `help` says what applies.
     pub default: Option<&'static str>,
@@ -63,7 +53,7 @@ const fn setting(key: &'static str, kind: Kind, default: Option<&'static str>, h
 /// All node settings, in the order of `config print`.
 pub const SETTINGS: &[Setting] = &[
     setting("node.id", Kind::Number, None, "id of this node, never reused within its cluster (required)"),
-    setting("node.data_dir", Kind::Path, None, "data directory of this node (required)"),
+    setting("node.data_dir", Kind::Text, None, "data directory of this node (required)"),
     setting("cluster.name", Kind::Text, Some("tidegate"), "name of the cluster; the same on all of its nodes"),
     setting("cluster.epoch", Kind::Number, Some("1"), "epoch of the cluster, raised by restore and by quorum-loss recovery"),
     setting(
@@ -72,21 +62,16 @@ pub const SETTINGS: &[Setting] = &[
         None,
         "peer addresses of the initial voters; the first one initializes the cluster; default: wait for `cluster init` or `join`",
     ),
-    setting("listen.device", Kind::SocketAddress, None, "listen address for devices; default: 127.0.0.1:7400 + node id"),
-    setting(
-        "listen.admin",
-        Kind::SocketAddress,
-        None,
-        "listen address for operators and edges; default: 127.0.0.1:7500 + node id",
-    ),
-    setting("listen.peer", Kind::SocketAddress, None, "listen address for other nodes; default: 127.0.0.1:7600 + node id"),
+    setting("listen.device", Kind::Text, None, "listen address for devices; default: 127.0.0.1:7400 + node id"),
+    setting("listen.admin", Kind::Text, None, "listen address for operators and edges; default: 127.0.0.1:7500 + node id"),
+    setting("listen.peer", Kind::Text, None, "listen address for other nodes; default: 127.0.0.1:7600 + node id"),
     setting(
         "listen.status",
-        Kind::SocketAddress,
+        Kind::Text,
         None,
         "separate listen address for the status page and metrics; default: served on listen.device",
     ),
-    setting("listen.console", Kind::SocketAddress, None, "listen address for the web console; default: no console"),
+    setting("listen.console", Kind::Text, None, "listen address for the web console; default: no console"),
     setting(
         "console.url",
         Kind::Text,
@@ -99,9 +84,9 @@ pub const SETTINGS: &[Setting] = &[
         Some("false"),
         "skip the console's sign-in while the cluster has no tokens; loopback only",
     ),
-    setting("advertise.device", Kind::HostPort, None, "address advertised to devices; default: listen.device"),
-    setting("advertise.admin", Kind::HostPort, None, "address advertised to operators; default: listen.admin"),
-    setting("advertise.peer", Kind::HostPort, None, "address advertised to other nodes; default: listen.peer"),
+    setting("advertise.device", Kind::Text, None, "address advertised to devices; default: listen.device"),
+    setting("advertise.admin", Kind::Text, None, "address advertised to operators; default: listen.admin"),
+    setting("advertise.peer", Kind::Text, None, "address advertised to other nodes; default: listen.peer"),
     setting(
         "tls.auto",
         Kind::Switch,
@@ -109,28 +94,28 @@ pub const SETTINGS: &[Setting] = &[
         "issue and renew certificates with the CA from `tidegate init`, for each listener without its own",
     ),
     setting("tls.names", Kind::Text, None, "further names of that certificate, comma-separated, e.g. of a load balancer"),
-    setting("tls.device.cert", Kind::Path, None, "PEM certificate chain of the device listener"),
-    setting("tls.device.key", Kind::Path, None, "PEM private key of the device listener"),
-    setting("tls.device.client_ca", Kind::Path, None, "PEM CA certificates that verify the client certificates of devices"),
-    setting("tls.device.proxy_ca", Kind::Path, None, "PEM CA certificates of the proxies that may forward those in Client-Cert"),
-    setting("tls.admin.cert", Kind::Path, None, "PEM certificate chain of the admin listener"),
-    setting("tls.admin.key", Kind::Path, None, "PEM private key of the admin listener"),
-    setting("tls.admin.client_ca", Kind::Path, None, "PEM CA certificates that verify admin clients"),
+    setting("tls.device.cert", Kind::Text, None, "PEM certificate chain of the device listener"),
+    setting("tls.device.key", Kind::Text, None, "PEM private key of the device listener"),
+    setting("tls.device.client_ca", Kind::Text, None, "PEM CA certificates that verify the client certificates of devices"),
+    setting("tls.device.proxy_ca", Kind::Text, None, "PEM CA certificates of the proxies that may forward those in Client-Cert"),
+    setting("tls.admin.cert", Kind::Text, None, "PEM certificate chain of the admin listener"),
+    setting("tls.admin.key", Kind::Text, None, "PEM private key of the admin listener"),
+    setting("tls.admin.client_ca", Kind::Text, None, "PEM CA certificates that verify admin clients"),
     setting("tls.admin.client_required", Kind::Switch, Some("false"), "refuse admin clients without a certificate"),
-    setting("tls.peer.cert", Kind::Path, None, "PEM certificate chain for peer connections, as server and as client"),
-    setting("tls.peer.key", Kind::Path, None, "PEM private key for peer connections"),
-    setting("tls.peer.ca", Kind::Path, None, "PEM CA certificates that verify other nodes (mutual TLS)"),
-    setting("tls.status.cert", Kind::Path, None, "PEM certificate chain of the status listener"),
-    setting("tls.status.key", Kind::Path, None, "PEM private key of the status listener"),
-    setting("tls.console.cert", Kind::Path, None, "PEM certificate chain of the console listener"),
-    setting("tls.console.key", Kind::Path, None, "PEM private key of the console listener"),
+    setting("tls.peer.cert", Kind::Text, None, "PEM certificate chain for peer connections, as server and as client"),
+    setting("tls.peer.key", Kind::Text, None, "PEM private key for peer connections"),
+    setting("tls.peer.ca", Kind::Text, None, "PEM CA certificates that verify other nodes (mutual TLS)"),
+    setting("tls.status.cert", Kind::Text, None, "PEM certificate chain of the status listener"),
+    setting("tls.status.key", Kind::Text, None, "PEM private key of the status listener"),
+    setting("tls.console.cert", Kind::Text, None, "PEM certificate chain of the console listener"),
+    setting("tls.console.key", Kind::Text, None, "PEM private key of the console listener"),
     setting("insecure", Kind::Switch, Some("false"), "allow listeners without TLS on addresses other than loopback"),
-    setting("freshness.max_staleness", Kind::Duration, Some("5s"), "maximum age of the snapshot that serves a check"),
-    setting("freshness.probe", Kind::Duration, Some("200ms"), "interval of the freshness probe"),
-    setting("raft.heartbeat", Kind::Duration, Some("100ms"), "interval of the leader's heartbeats"),
-    setting("raft.election_min", Kind::Duration, Some("500ms"), "minimum election timeout"),
-    setting("raft.election_max", Kind::Duration, Some("1s"), "maximum election timeout"),
-    setting("raft.quorum_loss_probe", Kind::Duration, Some("2500ms"), "heartbeat pause of a leader that lost its quorum"),
+    setting("freshness.max_staleness", Kind::Text, Some("5s"), "maximum age of the snapshot that serves a check"),
+    setting("freshness.probe", Kind::Text, Some("200ms"), "interval of the freshness probe"),
+    setting("raft.heartbeat", Kind::Text, Some("100ms"), "interval of the leader's heartbeats"),
+    setting("raft.election_min", Kind::Text, Some("500ms"), "minimum election timeout"),
+    setting("raft.election_max", Kind::Text, Some("1s"), "maximum election timeout"),
+    setting("raft.quorum_loss_probe", Kind::Text, Some("2500ms"), "heartbeat pause of a leader that lost its quorum"),
     setting("storage.snapshot_entries", Kind::Number, Some("50000"), "log entries between snapshots"),
     setting("storage.log_entries_kept", Kind::Number, Some("20000"), "log entries retained behind a snapshot"),
     setting("storage.segment_bytes", Kind::Number, Some("16777216"), "size of a log segment in bytes"),
@@ -140,10 +125,10 @@ pub const SETTINGS: &[Setting] = &[
         Some("1073741824"),
         "maximum size of the install event archive; the oldest events are deleted first",
     ),
-    setting("storage.event_archive_age", Kind::Duration, Some("30d"), "retention period of the install event archive"),
+    setting("storage.event_archive_age", Kind::Text, Some("30d"), "retention period of the install event archive"),
     setting(
         "storage.erasure_delay",
-        Kind::Duration,
+        Kind::Text,
         Some("1h"),
         "how long erasures are batched before they are removed from disk; at most 12h",
     ),
@@ -160,7 +145,7 @@ pub const SETTINGS: &[Setting] = &[
         "s3://BUCKET/PREFIX for hosted files, the same on every node; default: store them on the nodes' disks",
     ),
     setting("payloads.cache_bytes", Kind::Number, Some("10737418240"), "size of the local LRU cache of payloads.bucket"),
-    setting("payloads.gc_grace", Kind::Duration, Some("24h"), "how long a file must have been unused before it is deleted"),
+    setting("payloads.gc_grace", Kind::Text, Some("24h"), "how long a file must have been unused before it is deleted"),
     setting(
         "protocols.public_url",
         Kind::Text,
@@ -170,7 +155,7 @@ pub const SETTINGS: &[Setting] = &[
     setting("protocols.all", Kind::Switch, Some("false"), "enable all updater protocols for products without `protocols`"),
     setting(
         "protocols.cup_keys",
-        Kind::Path,
+        Kind::Text,
         None,
         "directory of keys (NUMBER.pem) that sign Omaha responses; default: unsigned",
     ),
@@ -182,29 +167,29 @@ pub const SETTINGS: &[Setting] = &[
     ),
     setting(
         "auth.providers",
-        Kind::Path,
+        Kind::Text,
         None,
         "TOML file of OpenID Connect providers, the same on every node; default: no logins",
     ),
     setting(
         "prometheus.file",
-        Kind::Path,
+        Kind::Text,
         None,
         "TOML file of the Prometheus endpoints that gates may query, the same on every node",
     ),
-    setting("webhooks.file", Kind::Path, None, "TOML file of webhook receivers, the same on every node; default: no webhooks"),
+    setting("webhooks.file", Kind::Text, None, "TOML file of webhook receivers, the same on every node; default: no webhooks"),
     setting("limits.device_in_flight", Kind::Number, Some("4096"), "maximum waiting checks; more are shed"),
     setting("limits.device_connections", Kind::Number, Some("8192"), "maximum device connections; more are closed"),
     setting("limits.admin_in_flight", Kind::Number, Some("1024"), "maximum concurrent admin requests; more are rejected"),
     setting("limits.admin_connections", Kind::Number, Some("4096"), "maximum admin connections; more wait to be accepted"),
-    setting("limits.write_timeout", Kind::Duration, Some("10s"), "timeout of a write, after which its outcome is unknown"),
-    setting("limits.read_timeout", Kind::Duration, Some("5s"), "timeout of a linearizable read"),
-    setting("limits.drain", Kind::Duration, Some("10s"), "how long shutdown waits for requests in flight"),
+    setting("limits.write_timeout", Kind::Text, Some("10s"), "timeout of a write, after which its outcome is unknown"),
+    setting("limits.read_timeout", Kind::Text, Some("5s"), "timeout of a linearizable read"),
+    setting("limits.drain", Kind::Text, Some("10s"), "how long shutdown waits for requests in flight"),
     setting(
         "log.level",
         Kind::Text,
         Some("info,lsm_tree=warn,openraft=warn,openraft::core::heartbeat=error,openraft::raft::responder=error"),
         "log level (error, warn, info, debug, trace or off), optionally per module, e.g. `info,tidegate_server=debug`",
     ),
-    setting("log.format", Kind::Word(&["text", "json"]), Some("text"), "log format: text or json"),
+    setting("log.format", Kind::Text, Some("text"), "log format: text or json"),
 ];

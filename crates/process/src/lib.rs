@@ -23,4 +23,4 @@ pub use logging::LogFormat;
 pub use payload::open_payload;
 pub use run::{Process, run};
 pub use shell::{ListenerFailure, Supervisor};
-pub use signals::{Signals, StopWith};
+pub use signals::Signals;

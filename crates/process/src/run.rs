@@ -48,7 +48,6 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::signals::StopWith;
 
     struct Failing {
         _tasks: Arc<()>,
@@ -66,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_fatal_error_cancels_no_task() {
-        let (tasks, signals) = (Arc::new(()), Signals::listen(StopWith::Signals).unwrap());
+        let (tasks, signals) = (Arc::new(()), Signals::listen(false).unwrap());
         let failure = run(Failing { _tasks: Arc::clone(&tasks) }, signals, |_| {}).await.unwrap_err();
         assert_eq!((failure.to_string().as_str(), Arc::strong_count(&tasks)), ("disk", 2));
     }

@@ -8,15 +8,6 @@ use tokio::sync::oneshot;
 /// SIGXFSZ, which has this number on all supported Linux architectures and on macOS.
 const FILE_SIZE_SIGNAL: i32 = 25;
 
-/// What stops the process, besides SIGTERM and SIGINT.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StopWith {
-    /// Nothing.
-    Signals,
-    /// EOF on standard input.
-    StandardInput,
-}
-
 /// The installed signal handlers.
 pub struct Signals {
     terminate: Signal,
@@ -27,13 +18,14 @@ pub struct Signals {
 
 impl Signals {
     /// Installs the handlers. SIGHUP no longer kills the process, and exceeding `ulimit -f` becomes a write error.
+    /// With `stops_with_stdin`, the end of standard input counts as a stop signal.
     ///
     /// # Errors
     /// A handler cannot be installed.
-    pub fn listen(with: StopWith) -> io::Result<Self> {
+    pub fn listen(stops_with_stdin: bool) -> io::Result<Self> {
         // Installing the handler is enough: the writer gets `EFBIG`.
         drop(signal(SignalKind::from_raw(FILE_SIZE_SIGNAL))?);
-        let stdin_end = (with == StopWith::StandardInput).then(|| {
+        let stdin_end = stops_with_stdin.then(|| {
             let (ended, stdin_end) = oneshot::channel();
             // A thread of its own, past the seam: a blocking read of standard input would hold up the runtime's shutdown.
             std::thread::spawn(move || {

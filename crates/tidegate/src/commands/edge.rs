@@ -8,7 +8,6 @@ use tidegate_model::ProductId;
 use tidegate_platform::{OsRandom, Platform, Random as _};
 use tidegate_process::{LogFormat, Signals, logging, run};
 
-use super::serve::stop_with;
 use crate::cli::Global;
 use crate::exit::{Failure, Outcome};
 use crate::{cli, connect};
@@ -21,7 +20,7 @@ pub async fn edge(global: &Global, arguments: &cli::edge::Edge) -> Outcome {
     let upstreams = Options::new(&arguments.upstream).map_err(Failure::usage)?;
     let network = connect::network(global, upstreams.is_tls())?;
     let config = config(global, arguments, &upstreams)?;
-    let signals = Signals::listen(stop_with(arguments.stop_with_stdin)).map_err(anyhow::Error::new)?;
+    let signals = Signals::listen(arguments.stop_with_stdin).map_err(anyhow::Error::new)?;
     logging::start(&arguments.log_level, if arguments.log_format == "json" { LogFormat::Json } else { LogFormat::Text });
     let (own, certificate) =
         (Global { endpoint: arguments.upstream.clone(), ..global.clone() }, arguments.data_dir.join(CERTIFICATE_FILE));

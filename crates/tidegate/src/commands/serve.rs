@@ -1,7 +1,7 @@
 //! `serve` and `config`.
 
 use tidegate_platform::Platform;
-use tidegate_process::{Signals, StopWith, logging, run};
+use tidegate_process::{Signals, logging, run};
 use tidegate_server::config::{Fragment, example, print_merged};
 use tidegate_server::{Node, StartError, StartFailure};
 
@@ -12,7 +12,7 @@ use crate::settings::NodeSettings;
 /// Runs a node until it is stopped or fails.
 pub async fn serve(arguments: &Serve) -> Outcome {
     let (config, merged) = arguments.settings.load()?;
-    let signals = Signals::listen(stop_with(arguments.stop_with_stdin)).map_err(anyhow::Error::new)?;
+    let signals = Signals::listen(arguments.stop_with_stdin).map_err(anyhow::Error::new)?;
     logging::start(&config.log_level, config.log_format);
     let mut current = config.clone();
     let node = Node::start(config, Platform::system()).await.map_err(startup_failure)?;
@@ -26,11 +26,6 @@ pub async fn serve(arguments: &Serve) -> Outcome {
         node.reload_prometheus(current.prometheus_file.as_deref());
     });
     ended.await.map_err(|failure| Failure::Local(failure.into()))
-}
-
-/// Maps `--stop-with-stdin` to the shutdown trigger.
-pub fn stop_with(stdin: bool) -> StopWith {
-    if stdin { StopWith::StandardInput } else { StopWith::Signals }
 }
 
 /// Applies the log level, TLS, webhooks and Prometheus files, and logs changes that need a restart. Invalid settings change nothing.

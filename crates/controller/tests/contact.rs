@@ -534,7 +534,7 @@ fn the_gaps_between_logged_checks_correct_a_node_that_answers_only_some() {
             (fleet.secs, fleet.interval) = (step * STEP, if step == 0 { 8 * STEP } else { measured });
             fleet.check(0, false);
         }
-        let usual = |row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None };
+        let usual = |row| if let HealthRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None };
         assert_eq!((fleet.runner.health.rows().find_map(usual), fleet.logged_checks), (Some(Span::from_secs(2 * STEP)), 3));
     }
 }
@@ -577,7 +577,7 @@ fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
                 at,
             );
         }
-        health.rows().find_map(|row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None })
+        health.rows().find_map(|row| if let HealthRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None })
     };
     assert_eq!(learned(None, ["r0"; 4]), Some(Span::from_days(1)));
     assert_eq!([learned(Some(Span::ZERO), ["r0"; 4]), learned(None, ["r0", "r1", "r2", "r3"])], [None; 2]);
@@ -594,7 +594,8 @@ fn a_device_that_ignores_its_offer_becomes_regular_and_its_retries_change_no_int
             at,
         );
     }
-    let usual = health.rows().find_map(|row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None });
+    let usual =
+        health.rows().find_map(|row| if let HealthRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None });
     assert_eq!(usual, Some(Span::from_days(1)));
 }
 

@@ -69,7 +69,7 @@ proptest! {
                 let reopened = store.reopen(&stored);
                 prop_assert_eq!(reopened.counters(), stored.counters());
                 stored = if what.5 { reopened } else { stored };
-                let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(..) | HealthRow::Seen(_) | HealthRow::Trial(..));
+                let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(..) | HealthRow::Seen(..) | HealthRow::Trial(..));
                 prop_assert_eq!((stored.unstored_bytes(), store.compact(&stored)), (0, rows(&plain).iter().filter(is_large).count()));
             }
             prop_assert_eq!(stored.ids_remembered(), plain.ids_remembered());

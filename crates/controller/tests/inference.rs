@@ -71,7 +71,7 @@ fn offer(device: &str, runs: &str) -> Sighting {
 /// What a device runs and has updated from, and the previous release of its outcome.
 fn history(runner: &Runner, device: &str) -> [Option<ReleaseId>; 3] {
     let is_own =
-        |row: HealthRow| if let HealthRow::Seen(seen) = row { (seen.device == key(device)).then_some(seen) } else { None };
+        |row: HealthRow| if let HealthRow::Seen(_, own, seen) = row { (own == key(device)).then_some(seen) } else { None };
     let seen = runner.health.rows().find_map(is_own).unwrap();
     let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
     let [counts] = &outcomes.counts[..] else { panic!("{outcomes:?}") };

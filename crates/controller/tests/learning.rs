@@ -156,7 +156,8 @@ fn successes_that_are_logged_before_their_offers_stay_in_their_slice() {
         fleet.runner.notes(*device, "r1", Succeeded, "");
         fleet.runner.health.record_sighting(&Sighting { runs: None, offered: Some(release_id("r1")), ..known }, fleet.runner.now);
     }
-    let skipped = fleet.runner.health.rows().filter(|row| matches!(row, HealthRow::Seen(seen) if seen.history.skipped.is_some()));
+    let skipped =
+        fleet.runner.health.rows().filter(|row| matches!(row, HealthRow::Seen(_, _, seen) if seen.history.skipped.is_some()));
     assert_eq!((offered.len(), skipped.count()), (10, 0));
 }
 

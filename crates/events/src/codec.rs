@@ -1,13 +1,14 @@
 //! Encodes and decodes the entries and snapshots of the event log. Unreadable data is an error, and is never skipped.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
-use tidegate_controller::health::History;
 use tidegate_controller::health::Register;
-use tidegate_controller::health::rows::{HealthRow, Reports, SeenRow};
+use tidegate_controller::health::rows::{HealthRow, Reports};
+use tidegate_controller::health::tables::{Seen, SeenFacts};
 use tidegate_controller::{Attribution, CheckTiming, CrashStats, Event, Finished, Sighting, VersionChange};
 use tidegate_model::{BundleId, CohortId, DeviceKey, Outcomes, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
@@ -156,8 +157,15 @@ fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
 }
 
 fn sighting_in((seen, timing): (storage::SeenDevice, Option<CheckTiming>)) -> Result<Sighting, String> {
-    let SeenRow { product, device, attributes, tags, runs, offered, .. } = seen_in(seen)?;
-    Ok(Sighting { product, device, attributes: attributes.into_iter().collect(), tags, runs, offered, timing })
+    Ok(Sighting {
+        product: ProductId::new(&seen.product).map_err(describe)?,
+        device: device_in(&seen.device)?,
+        attributes: seen.attributes.into_iter().map(|fact| (fact.name, fact.value)).collect(),
+        tags: seen.tags.into_iter().collect(),
+        runs: release_in(&seen.runs)?,
+        offered: release_in(&seen.offered)?,
+        timing,
+    })
 }
 
 fn clearance_in(clearance: &storage::Clearance) -> Result<(ProductId, DeviceKey, BundleId), String> {
@@ -193,7 +201,7 @@ impl Frozen for FrozenEvents {
         while let Some(row) = rows.next() {
             let HealthRow::Id(product, first) = row else {
                 let mut extension = storage::EventStateExtension::default();
-                if let HealthRow::Seen(seen) = &row {
+                if let HealthRow::Seen(_, _, seen) = &row {
                     (extension.checks, extension.history) = (seen.checks.map(checks_out), history_out(&seen.history));
                 }
                 write(self.row_out(row), extension)?;
@@ -234,7 +242,7 @@ impl FrozenEvents {
             HealthRow::Register(key, Register { revision, value }) => {
                 Kind::Register(storage::Register { key, revision, value: Bytes::from_owner(value) })
             }
-            HealthRow::Seen(seen) => Kind::Seen(seen_out(seen)),
+            HealthRow::Seen(product, device, seen) => Kind::Seen(seen_out(&product, &device, &seen)),
             HealthRow::RollBack(product, bundle, device) => Kind::RollBack(storage::RollBack {
                 product: product.to_string(),
                 bundle: bundle.to_string(),
@@ -388,11 +396,7 @@ fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<He
                 Some(&ids.product[..]).filter(|name| !name.is_empty()).map(ProductId::new).transpose().map_err(describe)?;
             return Ok(chunks.iter().map(|id| HealthRow::Id(product.clone(), *id)).collect());
         }
-        Kind::Seen(seen) => HealthRow::Seen(SeenRow {
-            checks: extension.checks.and_then(checks_in),
-            history: history_in(extension.history),
-            ..seen_in(seen)?
-        }),
+        Kind::Seen(seen) => seen_in(&seen, extension)?,
         Kind::RollBack(row) => {
             let product = ProductId::new(&row.product).map_err(describe)?;
             HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(describe)?, device_in(&row.device)?)
@@ -440,14 +444,15 @@ fn device_in(device: &str) -> Result<DeviceKey, String> {
     DeviceKey::new(device).map_err(describe)
 }
 
-fn seen_out(seen: SeenRow) -> storage::SeenDevice {
-    let attributes = seen.attributes.into_iter().map(|(name, value)| storage::Fact { name, value });
+fn seen_out(product: &ProductId, device: &DeviceKey, seen: &Seen) -> storage::SeenDevice {
+    let attributes =
+        seen.facts.attributes().map(|(name, value)| storage::Fact { name: name.to_owned(), value: value.to_owned() });
     storage::SeenDevice {
-        product: seen.product.to_string(),
-        device: seen.device.to_string(),
+        product: product.to_string(),
+        device: device.to_string(),
         at_ms: seen.at.as_millis(),
         attributes: attributes.collect(),
-        tags: seen.tags.into_iter().collect(),
+        tags: seen.facts.tags().map(str::to_owned).collect(),
         runs: release_out(seen.runs.as_ref()),
         offered: release_out(seen.offered.as_ref()),
         offered_at_ms: seen.offered_at.map(Timestamp::as_millis),
@@ -455,20 +460,20 @@ fn seen_out(seen: SeenRow) -> storage::SeenDevice {
     }
 }
 
-fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
-    Ok(SeenRow {
-        product: ProductId::new(&seen.product).map_err(describe)?,
-        device: device_in(&seen.device)?,
-        at: Timestamp::from_millis(seen.at_ms),
-        attributes: seen.attributes.into_iter().map(|fact| (fact.name, fact.value)).collect(),
-        tags: seen.tags.into_iter().collect(),
-        runs: release_in(&seen.runs)?,
-        offered: release_in(&seen.offered)?,
-        offered_at: seen.offered_at_ms.map(Timestamp::from_millis),
-        crashed_at: seen.crashed_at_ms.map(Timestamp::from_millis),
-        checks: None,
-        history: History::default(),
-    })
+fn seen_in(stored: &storage::SeenDevice, extension: storage::EventStateExtension) -> Result<HealthRow, String> {
+    let (product, device) = (ProductId::new(&stored.product).map_err(describe)?, device_in(&stored.device)?);
+    let attributes = stored.attributes.iter().map(|fact| (fact.name.as_str(), fact.value.as_str()));
+    let facts = SeenFacts::new(attributes, BTreeSet::from_iter(stored.tags.iter().map(String::as_str)));
+    let seen = Seen {
+        runs: release_in(&stored.runs)?,
+        offered: release_in(&stored.offered)?,
+        offered_at: stored.offered_at_ms.map(Timestamp::from_millis),
+        crashed_at: stored.crashed_at_ms.map(Timestamp::from_millis),
+        checks: extension.checks.and_then(checks_in),
+        history: history_in(extension.history),
+        ..Seen::new(Timestamp::from_millis(stored.at_ms), facts)
+    };
+    Ok(HealthRow::Seen(product, device, seen))
 }
 
 fn code_out(release: &ReleaseId, code: String, reports: Reports) -> storage::FailureCode {

@@ -11,7 +11,8 @@ use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_consensus::Frozen as _;
 use tidegate_controller::health::Register;
-use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, SeenRow, Trial};
+use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Trial};
+use tidegate_controller::health::tables::{Seen, SeenFacts};
 use tidegate_controller::{Attribution, CheckTiming, Ending, Event, EventKind, Health, Sighting};
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
@@ -210,7 +211,9 @@ fn entries_of_the_first_format_are_read() {
 fn without_adaptive_fields(row: HealthRow) -> HealthRow {
     match row {
         HealthRow::Id(_, id) => HealthRow::Id(None, id),
-        HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered_at: None, crashed_at: None, ..seen }),
+        HealthRow::Seen(product, device, seen) => {
+            HealthRow::Seen(product, device, Seen { offered_at: None, crashed_at: None, ..seen })
+        }
         HealthRow::Trial(release, device, trial) => HealthRow::Trial(
             release,
             device,
@@ -223,7 +226,7 @@ fn without_adaptive_fields(row: HealthRow) -> HealthRow {
 /// Also clears the offered release, the previous release and the download flag.
 fn without_offers(row: HealthRow) -> HealthRow {
     match without_adaptive_fields(row) {
-        HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered: None, ..seen }),
+        HealthRow::Seen(product, device, seen) => HealthRow::Seen(product, device, Seen { offered: None, ..seen }),
         HealthRow::Trial(release, device, trial) => {
             HealthRow::Trial(release, device, Trial { before: None, is_downloading: false, ..trial })
         }
@@ -234,7 +237,7 @@ fn without_offers(row: HealthRow) -> HealthRow {
 /// Clears all fields that the first format lacked.
 fn as_first_written(row: HealthRow) -> Option<HealthRow> {
     Some(match without_offers(row) {
-        HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { runs: None, ..seen }),
+        HealthRow::Seen(product, device, seen) => HealthRow::Seen(product, device, Seen { runs: None, ..seen }),
         HealthRow::Trial(release, device, trial) => HealthRow::Trial(release, device, Trial { reported_at: None, ..trial }),
         HealthRow::Version(_) | HealthRow::Forgotten(..) | HealthRow::Troubles(..) => return None,
         other => other, // These are as they were.
@@ -296,18 +299,11 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
     let (product, device, release) =
         (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap(), ReleaseId::new("r1").unwrap());
     let moment = |secs: i64, arrival| Moment { at: at(secs), arrival };
-    let seen = SeenRow {
-        product: product.clone(),
-        device: device.clone(),
-        at: at(4),
-        attributes: Vec::new(),
-        tags: ["lab".to_owned()].into(),
-        runs: None,
+    let seen = Seen {
         offered: Some(release.clone()),
         offered_at: Some(at(1)),
         crashed_at: Some(at(4)),
-        checks: None,
-        history: Default::default(),
+        ..Seen::new(at(4), SeenFacts::new(std::iter::empty(), ["lab"]))
     };
     let trial = Trial {
         first_in: Some(0),
@@ -327,7 +323,7 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
     };
     let rows = [
         HealthRow::Arrivals(3),
-        HealthRow::Seen(seen),
+        HealthRow::Seen(product.clone(), device.clone(), seen),
         HealthRow::Release(release.clone(), product, BundleId::new("b1").unwrap()),
         HealthRow::Trial(release, device, trial),
     ];
@@ -423,13 +419,11 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
         ("event-state-metric-trend-v1.bin", with_three_samples),
     ] {
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
-        let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
-        let seen =
-            SeenRow { product, device, at: at(4), attributes, tags, runs, offered, offered_at, crashed_at, checks, history };
+        let seen = HealthRow::Seen(product, device, Seen { history, ..Seen::new(at(4), SeenFacts::default()) });
         let mut state = LogState::default();
-        state.health.restore(HealthRow::Seen(seen.clone())).unwrap();
+        state.health.restore(seen.clone()).unwrap();
         for stored in [frozen(name, || records_of(state.clone())), records_of(state.clone())] {
-            assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
+            assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == seen));
         }
     }
 }
@@ -442,12 +436,10 @@ fn every_combination_of_metric_samples_is_read_from_a_snapshot() {
         let series = vec![MetricSeries { name: "load".to_owned(), before: None, earlier, next_earlier, latest }];
         let history = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
-        let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
-        let seen =
-            SeenRow { product, device, at: at(4), attributes, tags, runs, offered, offered_at, crashed_at, checks, history };
+        let seen = HealthRow::Seen(product, device, Seen { history, ..Seen::new(at(4), SeenFacts::default()) });
         let mut state = LogState::default();
-        state.health.restore(HealthRow::Seen(seen.clone())).unwrap();
-        assert!(read(records_of(state), CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
+        state.health.restore(seen.clone()).unwrap();
+        assert!(read(records_of(state), CLUSTER).unwrap().0.rows().any(|row| row == seen));
     }
 }
 
@@ -470,7 +462,7 @@ fn the_checks_of_devices_are_read_from_entries_and_snapshots() {
     let applied = records.writer().state.clone();
     for stored in [frozen("event-state-checks-v1.bin", || records_of(applied.clone())), records_of(applied.clone())] {
         let health = read(stored, CLUSTER).unwrap().0;
-        let seen = health.rows().filter_map(|row| if let HealthRow::Seen(seen) = row { Some(seen.checks) } else { None });
+        let seen = health.rows().filter_map(|row| if let HealthRow::Seen(_, _, seen) = row { Some(seen.checks) } else { None });
         let checks: Vec<_> = seen.map(|checks| checks.map(|checks| (checks.last_at, checks.cadence.usual()))).collect();
         assert_eq!(checks, [None, Some((at(98), None)), Some((at(99), Some(minute)))]);
     }
@@ -503,7 +495,7 @@ fn a_late_check_undoes_a_success_only_in_entries_that_older_nodes_apply_too() {
         records.execute(1, codec::decode_entry(&success.encode_to_vec()).unwrap());
         records.execute(2, codec::decode_entry(check).unwrap());
         let health = records.writer().state.health.clone();
-        let runs = health.rows().find_map(|row| if let HealthRow::Seen(seen) = row { seen.runs } else { None });
+        let runs = health.rows().find_map(|row| if let HealthRow::Seen(_, _, seen) = row { seen.runs } else { None });
         assert_eq!(runs.as_ref(), Some(expected));
     }
 }

@@ -250,7 +250,7 @@ async fn a_repeated_check_with_the_old_release_after_a_success_is_a_rollback() {
         };
         tokio::time::timeout(DEADLINE, checking).await.expect(what);
     };
-    check_until("the offer", |row| matches!(row, HealthRow::Seen(seen) if seen.offered.is_some())).await;
+    check_until("the offer", |row| matches!(row, HealthRow::Seen(_, _, seen) if seen.offered.is_some())).await;
     clients.record(vec![event(1, InstallEventKind::Succeeded)]).await.unwrap();
     check_until("the inferred rollback", |row| matches!(row, HealthRow::RollBack(..))).await;
 }

@@ -18,7 +18,8 @@ pub(crate) const VERSION_ATTRIBUTE: &str = "tidegate.version";
 pub struct SeenFacts(Arc<[u8]>);
 
 impl SeenFacts {
-    pub(super) fn new<'a>(
+    /// Packs attributes and tags in the given order.
+    pub fn new<'a>(
         attributes: impl ExactSizeIterator<Item = (&'a str, &'a str)>,
         tags: impl IntoIterator<Item = &'a str>,
     ) -> Self {
@@ -59,11 +60,13 @@ impl SeenFacts {
         self.pairs().find(|(of, _)| *of == name.as_bytes()).map(|(_, value)| text(value))
     }
 
-    pub(crate) fn attributes(&self) -> impl Iterator<Item = (&str, &str)> {
+    /// The names and values of the attributes.
+    pub fn attributes(&self) -> impl Iterator<Item = (&str, &str)> {
         self.pairs().map(|(name, value)| (text(name), text(value)))
     }
 
-    pub(crate) fn tags(&self) -> impl Iterator<Item = &str> {
+    /// The tags.
+    pub fn tags(&self) -> impl Iterator<Item = &str> {
         let (attributes, texts) = self.split();
         texts.skip(2 * attributes).map(text)
     }

@@ -1,14 +1,13 @@
 //! Serializes and restores evidence as rows.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId};
 
 pub use super::codes::Reports;
 use super::layered::TableId;
 pub use super::trial::{Moment, Outcome, Trial};
-use super::{Checks, CrashStats, Health, Register, Seen, SeenFacts, Trials, VersionChange};
+use super::{CrashStats, Health, Register, Seen, Trials, VersionChange};
 
 /// One row. A [`Release`](Self::Release) comes before its codes and attempts, and a device before its attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,8 +20,8 @@ pub enum HealthRow {
     DeletedIds(ProductId),
     /// A register.
     Register(String, Register),
-    /// A device that was seen.
-    Seen(SeenRow),
+    /// A device that was seen, without the fields that are derived from its attempts.
+    Seen(ProductId, DeviceKey, Seen),
     /// A local rollback.
     RollBack(ProductId, BundleId, DeviceKey),
     /// A release that was attempted.
@@ -39,33 +38,6 @@ pub enum HealthRow {
     Version(VersionChange),
 }
 
-/// A device that was seen.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SeenRow {
-    /// Its product.
-    pub product: ProductId,
-    /// Its key.
-    pub device: DeviceKey,
-    /// Time of the last sighting.
-    pub at: Timestamp,
-    /// Reported attributes.
-    pub attributes: Vec<(String, String)>,
-    /// Reported tags.
-    pub tags: BTreeSet<String>,
-    /// The installed release, if reported.
-    pub runs: Option<ReleaseId>,
-    /// The release that it was offered last.
-    pub offered: Option<ReleaseId>,
-    /// When that release was first offered.
-    pub offered_at: Option<Timestamp>,
-    /// Its last crash that counted in the comparison between releases.
-    pub crashed_at: Option<Timestamp>,
-    /// Its checks.
-    pub checks: Option<Checks>,
-    /// Its past.
-    pub history: super::History,
-}
-
 impl Health {
     /// All evidence, except the gate state derived from catalog changes.
     pub fn rows(&self) -> impl Iterator<Item = HealthRow> + '_ {
@@ -74,22 +46,8 @@ impl Health {
         let registers = owners().flat_map(|(_, table)| self.tables.registers.range(table, None));
         let seen = self.products.keys().flat_map(|product| {
             self.devices(product, None).map(|(device, seen)| {
-                let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, history, .. } = Arc::unwrap_or_clone(seen);
-                let attributes = facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-                let (product, tags) = (product.clone(), facts.tags().map(str::to_owned).collect());
-                HealthRow::Seen(SeenRow {
-                    product,
-                    device,
-                    at,
-                    attributes,
-                    tags,
-                    runs,
-                    offered,
-                    offered_at,
-                    crashed_at,
-                    checks,
-                    history,
-                })
+                let seen = Seen { open_attempts: Vec::new(), is_offer_open: false, ..Arc::unwrap_or_clone(seen) };
+                HealthRow::Seen(product.clone(), device, seen)
             })
         });
         let roll_backs = self.roll_backs.iter().cloned();
@@ -131,23 +89,8 @@ impl Health {
             }
             HealthRow::DeletedIds(product) => drop(self.ids.deleted.insert(product)),
             HealthRow::Register(key, register) => self.put_register(key, None, Some(register)),
-            HealthRow::Seen(SeenRow {
-                product,
-                device,
-                at,
-                attributes,
-                tags,
-                runs,
-                offered,
-                offered_at,
-                crashed_at,
-                checks,
-                history,
-            }) => {
-                self.versions.restore_device(&product, runs.as_ref());
-                let attributes = attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-                let facts = SeenFacts::new(attributes, tags.iter().map(String::as_str));
-                let seen = Seen { runs, offered, offered_at, crashed_at, checks, history, ..Seen::new(at, facts) };
+            HealthRow::Seen(product, device, seen) => {
+                self.versions.restore_device(&product, seen.runs.as_ref());
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
                 self.put_device(&product, &device, None, Some(seen));
             }

@@ -11,7 +11,6 @@ use tidegate_events::EventState;
 use tidegate_platform::{OpenMode, OsRandom, Platform, Random, SeededRandom, Vfs as _};
 use tidegate_replica::{CommandVersions, ReplicatedState};
 use tidegate_server::{Config, Fragment, Launcher, RaftGroup, Services, Wiring};
-use tidegate_store::journal::JournalBounds;
 use tidegate_store::testing::FaultVfs;
 use tidegate_store::{ContentId, Journal};
 use tokio::sync::Notify;
@@ -182,7 +181,7 @@ impl Node {
             platform,
             settings: config.consensus_settings(String::new(), String::new()),
             // History and audit are lost with each process, and fetched again from the other nodes.
-            journal: Journal::in_memory(JournalBounds::initial()),
+            journal: Journal::in_memory(),
             command_versions: CommandVersions::of_this_build(),
             certificates: Box::new(Vec::new),
         };

@@ -137,13 +137,12 @@ mod tests {
     use tidegate_platform::TokioSpawner;
     use tidegate_replica::{SnapshotStore, journal};
     use tidegate_store::Journal;
-    use tidegate_store::journal::JournalBounds;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn a_stalled_watcher_gets_its_buffer_and_then_compacted() {
-        let (_, journal) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
+        let (_, journal) = journal::open_inline(Journal::in_memory());
         let state = State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false });
         let caller = Caller::identify(&state, None, state.log_time()).unwrap();
         let snapshots = Arc::new(SnapshotStore::new(state, Snapshot::empty()));

@@ -246,13 +246,12 @@ mod tests {
     use tidegate_model::{Digest, Entry, Principal, RequestId, Seed, SettingsChange, Timestamp};
     use tidegate_platform::BootTime;
     use tidegate_store::Journal;
-    use tidegate_store::journal::JournalBounds;
 
     use super::*;
     use crate::journal;
 
     fn application() -> (ReplicatedState, Arc<SnapshotStore>) {
-        let (writer, _reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
+        let (writer, _reader) = journal::open_inline(Journal::in_memory());
         let application = ReplicatedState::new(1, 1, writer, None);
         let snapshots = Arc::clone(application.snapshots());
         (application, snapshots)

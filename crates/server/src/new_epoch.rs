@@ -19,7 +19,6 @@ use tidegate_replica::codec::FrozenState;
 use tidegate_replica::journal::{self, JournalReader, Rows};
 use tidegate_replica::limits::GROUP;
 use tidegate_replica::{ReplicatedState, read_keyring};
-use tidegate_store::journal::JournalBounds;
 use tidegate_store::{Fault, Journal, JournalError, PieceStore};
 
 use crate::backup::{self, BackupError, BackupReader, RequiredFile};
@@ -225,7 +224,7 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, mut options: O
     write_keyring(config, platform, &options.keyring)?;
     let files_missing = copy_files(config, platform, &state, &backup::files_of(path), &mut options)?;
     write_event_log(config, platform, &mut options, |sink| reader.map_or(Ok(()), |reader| copy_fleet_state(reader, sink)))?;
-    let journal = Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?;
+    let journal = Journal::open(&journal_dir(&config.data_dir))?;
     let (mut writer, journal) = journal::open_inline(journal);
     writer.snapshot_installed(state.applied_index());
     let cluster = write_epoch(config, platform, &state, &new, &mut writer, &journal, Carried { files_missing, has_fleet_state })?;
@@ -256,7 +255,7 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path, mut options: O
     let carried = Carried { files_missing, has_fleet_state: events.is_some() };
     write_event_log(config, platform, &mut options, |sink| events.map_or(Ok(()), |events| events.state.write(sink)))?;
     copy_dir(&*platform.vfs, &journal_dir(from), &journal_dir(&config.data_dir), COPY_DEPTH_MAX)?;
-    let (writer, journal) = journal::open_inline(Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?);
+    let (writer, journal) = journal::open_inline(Journal::open(&journal_dir(&config.data_dir))?);
     let mut application = application_of(&source, writer);
     source.replay(GROUP, &mut application, &mut |_, _| {})?;
     let state = application.state().clone();
@@ -297,7 +296,7 @@ fn application_of(dir: &OfflineStore, writer: journal::JournalWriter) -> Replica
 }
 
 fn replay_in_memory(dir: &OfflineStore) -> Result<(OfflineState, ReplicatedState), NewEpochError> {
-    let (writer, _reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
+    let (writer, _reader) = journal::open_inline(Journal::in_memory());
     let mut application = application_of(dir, writer);
     let log = dir.replay(GROUP, &mut application, &mut |_, _| {})?;
     if let Some(reason) = application.snapshots().poison_reason() {

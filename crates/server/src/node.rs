@@ -18,7 +18,6 @@ use tidegate_platform::tls::DeviceVerifier;
 use tidegate_platform::{Platform, Spawner, VfsFile};
 use tidegate_process::{Bound, Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates};
 use tidegate_store::Journal;
-use tidegate_store::journal::JournalBounds;
 use tidegate_webhooks::Webhooks;
 use tokio::time::Instant;
 
@@ -66,7 +65,7 @@ impl Node {
             return Err(StartFailure::Unfinished(config.data_dir));
         }
         let lock = lock_dir(&*platform.vfs, &config.data_dir, "server.lock").await?;
-        let journal = Journal::open(&config.data_dir.join("journal"), JournalBounds::initial())?;
+        let journal = Journal::open(&config.data_dir.join("journal"))?;
         let threads = Arc::new(TrackingSpawner::new(Arc::clone(&platform.spawner)));
         let platform = Platform { spawner: Arc::clone(&threads) as Arc<dyn Spawner>, ..platform };
         certificates::prepare(&config, &platform).map_err(StartFailure::Certificate)?;

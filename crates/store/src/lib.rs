@@ -41,7 +41,7 @@ pub use backup::{BackupEncoder, BackupFile, BackupHeader, BackupReader};
 pub use data_dir::DataDir;
 pub use fault::{Damage, Fault};
 pub use identity::{ClusterId, Identity, StoreUuid};
-pub use journal::{Journal, JournalBounds, JournalError};
+pub use journal::{Journal, JournalError};
 
 pub use log::{Done, Log, LogId, LogOptions, LogRecord, LogState, LogStore, LogWriter, Op, OpError, Space};
 pub use pieces::{ContentId, PieceList, PieceStore};

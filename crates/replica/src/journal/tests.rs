@@ -8,7 +8,6 @@ use tidegate_model::{
     Cohort, CohortId, Command, Delete, Document, Entry, Principal, ProductId, RequestId, Seed, SettingsChange, Spec, Timestamp,
 };
 use tidegate_platform::TokioSpawner;
-use tidegate_store::journal::JournalBounds;
 use tidegate_store::journal::flaky::{DiskMode, FlakyDisk};
 
 use super::*;
@@ -85,7 +84,7 @@ fn versions(journal: &JournalReader) -> Vec<(u64, u64)> {
 
 #[tokio::test]
 async fn history_and_audit_are_newest_first_and_survive_deletion() {
-    let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (mut writer, journal) = journal(Journal::in_memory());
     for rows in entries() {
         writer.write(rows);
     }
@@ -100,7 +99,7 @@ async fn history_and_audit_are_newest_first_and_survive_deletion() {
 
 #[tokio::test]
 async fn history_retention_follows_the_cluster_settings() {
-    let (mut writer, journal) = open_inline(Journal::in_memory(JournalBounds::initial()));
+    let (mut writer, journal) = open_inline(Journal::in_memory());
     let mut log = Log::new();
     let keep = |count| Command::Settings(SettingsChange { history_versions_max: Some(count), ..SettingsChange::default() });
     writer.write(log.rows(Command::Apply(vec![product()])));
@@ -117,7 +116,7 @@ async fn history_retention_follows_the_cluster_settings() {
 
 #[tokio::test]
 async fn a_replayed_log_changes_nothing() {
-    let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (mut writer, journal) = journal(Journal::in_memory());
     for rows in entries() {
         writer.write(rows);
     }
@@ -135,14 +134,14 @@ async fn a_replayed_log_changes_nothing() {
 
 #[tokio::test]
 async fn missing_rows_are_backfilled_in_order() {
-    let (mut full_writer, full) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (mut full_writer, full) = journal(Journal::in_memory());
     for rows in entries() {
         full_writer.write(rows);
     }
     full.wait_for(6, WAIT).await.unwrap();
 
     // A snapshot brought this node to entry 4; it has the rows of what came after.
-    let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (mut writer, journal) = journal(Journal::in_memory());
     writer.snapshot_installed(4);
     for rows in entries().split_off(4) {
         writer.write(rows);
@@ -161,7 +160,7 @@ async fn missing_rows_are_backfilled_in_order() {
 
 #[tokio::test]
 async fn a_gap_that_no_peer_can_fill_is_skipped() {
-    let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (mut writer, journal) = journal(Journal::in_memory());
     writer.snapshot_installed(4);
     for rows in entries().split_off(4) {
         writer.write(rows);
@@ -173,7 +172,7 @@ async fn a_gap_that_no_peer_can_fill_is_skipped() {
 
 #[tokio::test]
 async fn waiting_for_rows_times_out() {
-    let (_writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (_writer, journal) = journal(Journal::in_memory());
     let refused = journal.wait_for(1, Duration::from_millis(5)).await.unwrap_err();
     assert_eq!(refused.code(), "REBUILDING");
 }
@@ -217,7 +216,7 @@ async fn rows_are_stored_after_the_disk_recovers() {
 /// A read detects the corruption. The old rows are backfilled, and newer ones are not lost.
 #[tokio::test]
 async fn a_damaged_journal_is_filled_again() {
-    let (mut full_writer, full) = journal(Journal::in_memory(JournalBounds::initial()));
+    let (mut full_writer, full) = journal(Journal::in_memory());
     entries().into_iter().for_each(|rows| full_writer.write(rows));
     full.wait_for(6, WAIT).await.unwrap();
     let disk = FlakyDisk::default();

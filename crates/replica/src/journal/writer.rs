@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_store::JournalError;
-use tidegate_store::journal::{JournalBounds, Row};
+use tidegate_store::journal::Row;
 use tidegate_store::limits::PURGE_SLICE_MAX;
 
 use super::queue::Receiver;
@@ -156,7 +156,7 @@ impl Writer {
             // Earlier rows are stored under the old retention.
             self.commit();
             self.retention = Some(retention);
-            self.shared.journal.set_bounds(JournalBounds { history_versions: retention.history_versions_max });
+            self.shared.journal.set_history_versions(retention.history_versions_max);
         }
         match message {
             Message::Page(page) => self.fill(page),

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use super::location::{Found, JournalLocation};
 use super::opened::{Check, FailedCheck, JournalSize};
 use super::table::{KeyRange, MemTable, Order as ScanOrder, Pair, Table, TableError};
-use super::{Inner, Journal, JournalBounds, open_or_replace};
+use super::{Inner, Journal, open_or_replace};
 
 const UNPOISONED: &str = "no panic happens under this lock";
 
@@ -69,11 +69,7 @@ impl FlakyDisk {
     #[must_use]
     pub fn journal(&self) -> Journal {
         let opened = open_or_replace(self, Check::Ends, JournalSize::default()).expect("opened while the disk works");
-        Journal::of(
-            Box::new(self.clone()),
-            Inner { held: opened.held(), opened: Some(opened), failure: None },
-            JournalBounds::initial(),
-        )
+        Journal::of(Box::new(self.clone()), Inner { held: opened.held(), opened: Some(opened), failure: None })
     }
 }
 

@@ -61,21 +61,6 @@ pub enum JournalError {
     },
 }
 
-/// Bounds of the journal's content; cluster settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct JournalBounds {
-    /// Revisions retained per object, at least 1. Appends prune the oldest.
-    pub history_versions: u64,
-}
-
-impl JournalBounds {
-    /// The defaults of a new cluster.
-    #[must_use]
-    pub fn initial() -> Self {
-        Self { history_versions: crate::limits::HISTORY_VERSIONS_MAX as u64 }
-    }
-}
-
 /// The journal of one node. One writer, any number of readers.
 #[derive(Debug)]
 pub struct Journal {
@@ -106,7 +91,7 @@ impl Journal {
     ///
     /// # Errors
     /// `Unusable` if an operator must act: wrong permissions, a read-only disk, or a lock held by another process.
-    pub fn open(dir: &Path, bounds: JournalBounds) -> Result<Self, JournalError> {
+    pub fn open(dir: &Path) -> Result<Self, JournalError> {
         let location = Directory { dir: dir.to_owned() };
         let inner = match open_or_replace(&location, Check::Ends, JournalSize::UNKNOWN) {
             Ok(opened) => Inner { held: opened.held(), opened: Some(opened), failure: None },
@@ -116,23 +101,24 @@ impl Journal {
                 Inner { opened: None, failure: Some(Failure { cause: error, is_suspect: false }), held: JournalSize::UNKNOWN }
             }
         };
-        Ok(Self::of(Box::new(location), inner, bounds))
+        Ok(Self::of(Box::new(location), inner))
     }
 
     /// An in-memory journal, for tests and the simulation.
     #[must_use]
-    pub fn in_memory(bounds: JournalBounds) -> Self {
+    pub fn in_memory() -> Self {
         let opened = open_or_replace(&Memory, Check::Ends, JournalSize::default()).expect("an in-memory table cannot fail");
-        Self::of(Box::new(Memory), Inner { opened: Some(opened), failure: None, held: JournalSize::default() }, bounds)
+        Self::of(Box::new(Memory), Inner { opened: Some(opened), failure: None, held: JournalSize::default() })
     }
 
-    fn of(location: Box<dyn JournalLocation>, inner: Inner, bounds: JournalBounds) -> Self {
-        Self { history_versions: AtomicU64::new(bounds.history_versions), location, inner: Mutex::new(inner) }
+    fn of(location: Box<dyn JournalLocation>, inner: Inner) -> Self {
+        Self { history_versions: AtomicU64::new(crate::limits::HISTORY_VERSIONS_MAX as u64), location, inner: Mutex::new(inner) }
     }
 
-    /// Sets the retention. A lower one applies at an object's next write, `limits::PURGE_SLICE_MAX` revisions at a time.
-    pub fn set_bounds(&self, bounds: JournalBounds) {
-        self.history_versions.store(bounds.history_versions, Ordering::Relaxed);
+    /// Sets how many revisions are retained per object, at least 1. Appends prune the oldest.
+    /// A lower count applies at an object's next write, `limits::PURGE_SLICE_MAX` revisions at a time.
+    pub fn set_history_versions(&self, count: u64) {
+        self.history_versions.store(count, Ordering::Relaxed);
     }
 
     /// The index of the last entry appended.

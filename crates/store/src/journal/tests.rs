@@ -40,9 +40,9 @@ fn indexes(journal: &Journal, query: &Query) -> Vec<u64> {
 
 /// Runs `case` on a journal in memory and on one on disk.
 fn on_both(case: impl Fn(&Journal)) {
-    case(&Journal::in_memory(JournalBounds::initial()));
+    case(&Journal::in_memory());
     let dir = tempfile::tempdir().unwrap();
-    case(&Journal::open(&dir.path().join("journal"), JournalBounds::initial()).unwrap());
+    case(&Journal::open(&dir.path().join("journal")).unwrap());
 }
 
 #[test]
@@ -116,14 +116,14 @@ fn lives(dice: &mut Dice, count: u64) -> Vec<(u64, Vec<Row>)> {
 fn packed_rows_are_found_and_pruned_like_unpacked_ones() {
     for seed in 0..12 {
         let mut dice = Dice(seed);
-        let (apart, shared) = (Journal::in_memory(JournalBounds::initial()), Journal::in_memory(JournalBounds::initial()));
+        let (apart, shared) = (Journal::in_memory(), Journal::in_memory());
         let entries = lives(&mut dice, 400);
         let mut rest = entries.as_slice();
         while !rest.is_empty() {
             let count = (1 + dice.below(60) as usize).min(rest.len());
-            let bounds = JournalBounds { history_versions: 5 + dice.below(40) };
+            let versions = 5 + dice.below(40);
             for journal in [&apart, &shared] {
-                journal.set_bounds(bounds);
+                journal.set_history_versions(versions);
             }
             let (batch, later) = rest.split_at(count);
             shared.append_all(batch).unwrap();
@@ -174,7 +174,7 @@ fn many_rows_without_content_are_several_packs() {
 
 #[test]
 fn a_damaged_pack_is_noticed() {
-    let journal = Journal::in_memory(JournalBounds::initial());
+    let journal = Journal::in_memory();
     journal.append_all(&(1..=9).map(|index| (index, vec![audit(index, 0)])).collect::<Vec<_>>()).unwrap();
     let table = journal.table().unwrap();
     let (key, mut value) = lines(table.as_ref()).into_iter().find(|(key, _)| key[0] == Space::Audit as u8).unwrap();
@@ -255,7 +255,7 @@ fn batched_and_single_appends_are_equivalent() {
     };
     let entries: Vec<_> = (1..=total).map(|index| (index, rows(index))).collect();
     on_both(|journal| {
-        let singly = Journal::in_memory(JournalBounds::initial());
+        let singly = Journal::in_memory();
         entries.iter().for_each(|(index, rows)| singly.append(*index, rows).unwrap());
         journal.append_all(&entries[..3]).unwrap();
         journal.append_all(&entries).unwrap();
@@ -271,11 +271,11 @@ fn a_changed_bound_holds_from_the_next_append_on() {
     on_both(|journal| {
         let append = |index| journal.append(index, &[history("busy", index, index, b"")]).unwrap();
         (1..=10).for_each(append);
-        journal.set_bounds(JournalBounds { history_versions: 4 });
+        journal.set_history_versions(4);
         assert_eq!(indexes(journal, &versions_of("busy")).len(), 10);
         append(11);
         assert_eq!(indexes(journal, &versions_of("busy")), [8, 9, 10, 11]);
-        journal.set_bounds(JournalBounds { history_versions: 5 });
+        journal.set_history_versions(5);
         append(12);
         assert_eq!(indexes(journal, &versions_of("busy")), [8, 9, 10, 11, 12]);
     });
@@ -284,7 +284,7 @@ fn a_changed_bound_holds_from_the_next_append_on() {
 /// The history cache affects no row: a journal that clears it before each append has the same content.
 #[test]
 fn the_history_cache_matches_the_table() {
-    let (knowing, forgetting) = (Journal::in_memory(JournalBounds::initial()), Journal::in_memory(JournalBounds::initial()));
+    let (knowing, forgetting) = (Journal::in_memory(), Journal::in_memory());
     let mut number = 1_u64;
     for index in 1..=600 {
         // A deterministic pseudo-random sequence: few objects, one of them hot, several versions at a time, and changing limits.
@@ -294,7 +294,7 @@ fn the_history_cache_matches_the_table() {
         let body = vec![7; if parts == 0 { ROW_PART_BYTES + 1 } else { 3 }];
         let rows: Vec<Row> = (0..=count).map(|version| history(&id, index * 10 + version, index, &body)).collect();
         for journal in [&knowing, &forgetting] {
-            journal.set_bounds(JournalBounds { history_versions: 20 + index / 100 * 15 % 40 });
+            journal.set_history_versions(20 + index / 100 * 15 % 40);
             journal.append(index, &rows).unwrap();
         }
         forgetting.lock().opened.as_mut().unwrap().history = HistoryCache::default();
@@ -334,7 +334,7 @@ fn rows_beyond_their_bounds_are_refused_and_nothing_is_stored() {
 }
 
 fn filled(dir: &Path) {
-    let journal = Journal::open(dir, JournalBounds::initial()).unwrap();
+    let journal = Journal::open(dir).unwrap();
     for index in 1..=300 {
         journal.append(index, &[history("object", index, index, &[7; 2_000]), audit(index, 0)]).unwrap();
     }
@@ -346,7 +346,7 @@ fn a_reopened_journal_continues() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path().join("journal");
     filled(&dir);
-    let journal = Journal::open(&dir, JournalBounds::initial()).unwrap();
+    let journal = Journal::open(&dir).unwrap();
     assert_eq!((journal.applied_to(), journal.audit_records(), journal.needs_rebuild()), (Some(300), 300, false));
     journal.append(301, &[audit(301, 0)]).unwrap();
     assert_eq!(indexes(&journal, &Query { order: Order::Descending, limit: 1, ..all_audit() }), [301]);
@@ -365,7 +365,7 @@ fn a_locked_database_is_awaited_and_never_quarantined() {
     let mut held = Some(held);
     wait_until_free(&dir.join(DATABASE_FILE), || drop(held.take())).unwrap();
     assert!(held.is_none());
-    let journal = Journal::open(&dir, JournalBounds::initial()).unwrap();
+    let journal = Journal::open(&dir).unwrap();
     assert_eq!((journal.applied_to(), journal.needs_rebuild()), (Some(300), false));
     assert!(!dir.with_extension("damaged").exists());
 }
@@ -378,7 +378,7 @@ fn a_corrupt_directory_is_replaced_automatically() {
         let dir = guard.path().join("journal");
         filled(&dir);
         damage(&dir, case);
-        let journal = Journal::open(&dir, JournalBounds::initial()).unwrap();
+        let journal = Journal::open(&dir).unwrap();
         // Corruption in the middle is detected on read; a journal truncated at its end is valid, only shorter.
         if !journal.needs_rebuild() && (journal.scan(&all_audit()).is_err() || journal.scan(&versions_of("object")).is_err()) {
             assert!(journal.has_failed(), "case {case}: damage met while reading is remembered");
@@ -391,7 +391,7 @@ fn a_corrupt_directory_is_replaced_automatically() {
             journal.append(1, &[audit(1, 0)]).unwrap();
             journal.rebuilt().unwrap();
             drop(journal);
-            let journal = Journal::open(&dir, JournalBounds::initial()).unwrap();
+            let journal = Journal::open(&dir).unwrap();
             assert!(!journal.needs_rebuild());
             assert_eq!(indexes(&journal, &all_audit()), [1]);
             assert!(dir.with_extension("damaged").exists(), "nothing is known to hold as much");
@@ -450,7 +450,7 @@ fn frozen(text: &str) -> MemTable {
 fn over(table: MemTable) -> Journal {
     let opened = Opened::load(Arc::new(table), Check::Full).unwrap();
     let inner = Inner { held: opened.held(), opened: Some(opened), failure: None };
-    Journal::of(Box::new(Memory), inner, JournalBounds::initial())
+    Journal::of(Box::new(Memory), inner)
 }
 
 #[test]
@@ -475,7 +475,7 @@ fn rows_of_format_2_are_written_and_read_as_they_always_were() {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let frozen_text = include_str!("../../../../tests/compat/store/journal-rows-v2.txt");
     let (one, two) = (history("an\0id", 3, 77, b"body of version 3"), history("an\0id", 4, 78, b"and 4"));
-    let journal = Journal::in_memory(JournalBounds::initial());
+    let journal = Journal::in_memory();
     journal.append_all(&[(77, vec![one.clone(), audit(77, 0)]), (78, vec![two.clone(), audit(78, 2)])]).unwrap();
     journal.append(79, &[history("other", 1, 79, b"alone")]).unwrap();
     let pairs = lines(journal.table().unwrap().as_ref());

@@ -21,7 +21,7 @@ struct Node {
 impl Node {
     /// Product `os`, with the drafts `r1` to `r3`. The first has a roster.
     fn new() -> Self {
-        let (writer, journal) = open_inline(Journal::in_memory(JournalBounds::initial()));
+        let (writer, journal) = open_inline(Journal::in_memory());
         let state = State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: true }).at_cluster_version(RETENTION);
         let mut node = Self { log: Log { state, index: 0 }, writer, journal };
         let (os, stable) = (ProductId::new("os").unwrap(), CohortId::new("stable").unwrap());

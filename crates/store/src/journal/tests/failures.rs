@@ -84,7 +84,7 @@ fn an_unwritable_directory_is_reported_and_unchanged() {
     let guard = tempfile::tempdir().unwrap();
     let dir = guard.path().join("journal");
     std::fs::write(&dir, "no folder").unwrap();
-    let error = Journal::open(&dir, JournalBounds::initial()).unwrap_err();
+    let error = Journal::open(&dir).unwrap_err();
     assert!(matches!(&error, JournalError::Unusable { path, .. } if *path == dir), "{error}");
     assert_eq!(std::fs::read(&dir).unwrap(), b"no folder");
 }

@@ -6,7 +6,7 @@
 //! - **Missing.** A device is overdue for its proof counted from 7/6 of the soak plus 10 s. After completion, it has three intervals
 //!   plus five minutes from its success; one that waits to finish installing gets up to half the time that it has waited, too.
 //! - **Lost contact.** Silent devices count as missing, not failed, unless their share clearly exceeds twice that of overdue control
-//!   devices. Beside a waitlist, the release pauses if at least five new devices, and clearly more than a quarter, lose contact.
+//!   devices. The release pauses if at least five that need no slot, and clearly more than a quarter, lose contact.
 //! - **Comparisons.** "Clearly" is p < 0.001 per look, also for the test that denies canaries their proof by time.
 //! - **Passing.** Each slice needs as many proven as pending devices. Without further evidence, more than one unfinished device
 //!   in eight holds the rollout.

@@ -66,6 +66,12 @@ impl<'a> RolloutView<'a> {
         self.policy.stages.iter().any(|stage| stage.gate.is_some())
     }
 
+    /// The indexes of the stages whose selector differs from the current one's, as after a widening.
+    pub(crate) fn stages_for_others(&self) -> impl Iterator<Item = u32> {
+        let own = self.stage().map(|stage| &stage.selector);
+        (0..).zip(&self.policy.stages).filter(move |(_, stage)| Some(&stage.selector) != own).map(|(index, _)| index)
+    }
+
     /// True if there is no stage after this one.
     pub(crate) fn is_in_last_stage(&self) -> bool {
         self.index().saturating_add(1) >= self.policy.stages.len()

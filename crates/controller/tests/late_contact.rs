@@ -2,10 +2,11 @@
 
 use tidegate_controller::EventKind::{Deferred, Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
-use tidegate_model::{HeldCause, Policy, RolloutState, StageState, Verb};
+use tidegate_model::{HeldCause, Policy, RolloutState, Selector, Stage, StageState, Verb};
 
 use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
 use crate::support::{HOUR, release_id};
+use crate::waitlist::of_devices;
 
 #[test]
 fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
@@ -243,6 +244,25 @@ fn a_release_with_a_waitlist_is_paused_once_it_has_cut_off_the_devices_that_need
         } else {
             fleet.runner.expect("r1", COMPLETED);
             assert!(fleet.status().contains("3 missing"), "{}", fleet.status());
+        }
+    }
+}
+
+#[test]
+fn a_widened_release_is_paused_once_it_has_cut_off_new_targets_of_a_passed_stage() {
+    for (wider, new) in [(of_devices(0..98), 12), (Selector::default(), 12), (of_devices(0..98), 3)] {
+        let mut policy = crate::continuous::continuous("r1", |gate| gate.learn = true);
+        let test = |it: &Stage| Stage { name: format!("test-{}", it.name), selector: of_devices(98..200), ..it.clone() };
+        let added = policy.stages.iter().map(|stage| Stage { selector: wider.clone(), ..stage.clone() });
+        policy.stages = policy.stages.iter().map(test).chain(added).collect();
+        let mut fleet = Fleet::with(policy, 100).introduced();
+        assert!((0..100).any(|_| fleet.play_steps(1, |_| SUCCEEDS).runner.release("r1").rollout.stage_index == 2));
+        fleet.size += new;
+        fleet.play(8, |_| IS_CUT_OFF);
+        if new == 3 {
+            assert_eq!(fleet.held(), Some(HeldCause::NoReports), "the ten missing canaries had slots");
+        } else {
+            assert_paused_until_acknowledged(&mut fleet);
         }
     }
 }

@@ -325,7 +325,7 @@ fn widened_with_waitlist(to: &Selector) -> Runner {
     runner
 }
 
-fn of_devices(numbers: Range<usize>) -> Selector {
+pub fn of_devices(numbers: Range<usize>) -> Selector {
     Selector { devices: numbers.map(|number| key(&format!("d{number}"))).collect(), ..Selector::default() }
 }
 

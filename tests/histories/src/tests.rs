@@ -76,6 +76,11 @@ fn a_rollback_may_be_refused_while_the_way_to_its_target_is_halted() {
     assert_passes(11_997);
 }
 
+#[test]
+fn a_widened_release_that_cuts_off_new_devices_of_a_passed_stage_is_paused() {
+    assert_passes(21_479);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

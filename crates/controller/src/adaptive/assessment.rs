@@ -139,9 +139,10 @@ impl Tests {
             (outlook.is_stuck || is_sampled && !outlook.expects_offers) && admitted.pending() + admitted.stalled == 0;
         let is_worse = self.looks_worse(admitted);
         let verdict = |population: &Population| self.verdict(population, is_exhausted, outlook.targets);
+        let is_staged = matches!(self.pace, Pace::Stage | Pace::Widened);
         let failure = match verdict(population) {
             // Most devices may have the release by now, and only reported failures justify rolling them back.
-            Some(_) if self.pace != Pace::Stage && verdict(&population.without_silent()).is_none() => Some(Failure::Silence),
+            Some(_) if !is_staged && verdict(&population.without_silent()).is_none() => Some(Failure::Silence),
             failure => failure.or_else(|| self.outruns_hold(population).then_some(Failure::Silence)),
         };
         let slices = population.slice_count();
@@ -246,14 +247,12 @@ impl Tests {
         self.significant_failure(population).or(is_majority(admitted, admitted.started()).then_some(Failure::SmallSample))
     }
 
-    /// Whether devices lose contact that a hold would not protect: all of them, or those beside a waitlist, which need no slot.
+    /// Whether devices lose contact that a hold would not protect: all of them, or those that need no slot.
     fn outruns_hold(&self, population: &Population) -> bool {
-        let outside = &population.outside;
+        let loses_many = |it: Census| it.missing > 0 && self.strikes.stop(it.missing + it.silent, it.healthy(), FALSE_ALARMS);
         match self.pace {
             Pace::Stage => false,
-            Pace::Waitlist => {
-                outside.missing > 0 && self.strikes.stop(outside.missing + outside.silent, outside.healthy(), FALSE_ALARMS)
-            }
+            Pace::Widened | Pace::Waitlist => loses_many(population.outside) || loses_many(population.inherited),
             Pace::Open | Pace::Completed => self.is_cut_off(population),
         }
     }

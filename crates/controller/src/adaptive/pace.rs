@@ -10,6 +10,8 @@ use crate::rollout_view::RolloutView;
 pub(crate) enum Pace {
     /// The current stage. A gate that is not continuous knows no other pace.
     Stage,
+    /// The same, but the targets of a passed stage need no slot.
+    Widened,
     /// A waitlist. Devices that are not on it need no slot.
     Waitlist,
     /// Nothing: the last gate has passed, or an operator has opened the stage to all devices.
@@ -35,6 +37,8 @@ impl Pace {
             Self::Completed
         } else if rollout.stage_state == StageState::Passed || was_opened_early() {
             Self::Open
+        } else if view.stages_for_others().any(|index| index < rollout.stage_index) {
+            Self::Widened
         } else {
             Self::Stage
         }

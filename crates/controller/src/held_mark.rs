@@ -4,6 +4,8 @@ use tidegate_model::{Held, HeldCause, Release};
 
 /// Precedes the release at the end of the message if the gate's query holds the rollout.
 pub(crate) const CHECK_QUERY: &str = ". Check the query with `tidegate get policy ";
+/// Is in the message if proven devices hold the rollout.
+pub(crate) const LOST_PROVEN: &str = "have stopped checking after the release worked on them";
 
 /// Whether the rollout is held because its devices report nothing or have stopped checking. The release may be the cause.
 #[must_use]

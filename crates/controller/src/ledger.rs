@@ -12,7 +12,7 @@ mod summary;
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{Catalog, DeviceKey, Stage, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Held, Stage, Timestamp};
 
 use self::candidates::{Candidates, Details};
 use self::entries::Entries;
@@ -82,6 +82,8 @@ pub(crate) struct Summary {
     pub(crate) weak_proof: WeakProof,
     /// The slice, if any, and the numbers behind [`ContactBaseline::loses_proven`].
     pub(crate) lost_proven: Option<(Option<String>, Arms)>,
+    /// The rollout's stored hold, if lost proven devices have caused it.
+    hold: Option<Held>,
     /// The sampled proven devices, and those that are overdue, whatever the control group does.
     pub(crate) overdue_proven: Share,
     /// The comparisons of device metrics.
@@ -200,6 +202,7 @@ impl Ledger {
     pub(crate) fn advance(&mut self, catalog: &Catalog, now: Timestamp, is_complete: bool) -> bool {
         let is_current = |summary: &Summary| {
             summary.is_complete == is_complete
+                && summary.hold == summary::hold(catalog, &self.rules)
                 && summary.baseline.iter().all(|(id, was)| summary::is_stopped(catalog, &self.rules, id) == *was)
         };
         let is_outdated = !self.summary.as_ref().is_some_and(is_current);

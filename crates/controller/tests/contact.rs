@@ -449,6 +449,20 @@ fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return()
 }
 
 #[test]
+fn a_later_outage_of_the_control_group_does_not_end_a_hold_for_lost_proven_devices() {
+    const DIES_LATER: Script = &[(0, Act::Report(Succeeded)), (2 * HOUR, Act::GoOffline), (24 * HOUR, Act::GoOnline)];
+    let is_cut = |device, secs| device % 50 > 0 && (10 * HOUR..16 * HOUR).contains(&secs);
+    for (rare, others) in [(0, DIES_LATER), (500, SUCCEEDS)] {
+        let mut fleet = Fleet { is_cut, rare, rare_script: DIES_LATER, ..Fleet::learning(1_000) };
+        assert_eq!(fleet.play(10, |_| others).held(), Some(HeldCause::NoReports), "{}", fleet.status());
+        let offered = fleet.offered.len();
+        assert_eq!((fleet.play(10, |_| others).offered.len(), fleet.held()), (offered, Some(HeldCause::NoReports)));
+        fleet.rare_script = SUCCEEDS;
+        fleet.play(20, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    }
+}
+
+#[test]
 fn devices_that_are_switched_off_do_not_hide_those_that_a_release_cuts_off() {
     const DIES_LATER: Script = &[(0, Act::Report(Succeeded)), (2 * HOUR, Act::GoOffline)];
     let cuts: [fn(usize, u64) -> bool; 2] =

@@ -81,6 +81,11 @@ fn a_widened_release_that_cuts_off_new_devices_of_a_passed_stage_is_paused() {
     assert_passes(21_479);
 }
 
+#[test]
+fn a_hold_outlasts_an_outage_of_its_control_group() {
+    assert_passes(14_501);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

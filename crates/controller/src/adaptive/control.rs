@@ -128,12 +128,15 @@ impl Overdue {
     }
 
     /// Of the slices in which the proven devices do clearly worse, the one with the highest share. No name stands for all devices.
-    pub(crate) fn worst(&self, tolerated: f64) -> Option<(Option<&str>, Arms)> {
+    /// The slice that has `held` the rollout counts while most of them are overdue: a later outage cannot explain their loss.
+    pub(crate) fn worst(&self, tolerated: f64, held: Option<Option<&str>>) -> Option<(Option<&str>, Arms)> {
         let all = self.slices.get(&None).copied().unwrap_or_default();
         let overall = self.canaries.map(|updated| Arms { updated, ..all }).into_iter().chain([all]);
         let overall = overall.map(|arms| (None, arms, CANARY_GROUPS + 1));
         let slices = self.slices.iter().filter_map(|(name, arms)| Some((Some(name.as_deref()?), *arms, self.slices.len())));
-        let worse = slices.chain(overall).filter(|(_, arms, tests)| arms.is_worse(tolerated, FALSE_ALARMS / *tests as f64));
+        let worse = slices.chain(overall).filter(|(slice, arms, tests)| {
+            arms.is_worse(tolerated, FALSE_ALARMS / *tests as f64) || held == Some(*slice) && arms.updated.is_most()
+        });
         let worst = worse.max_by_key(|(_, Arms { updated, .. }, _)| (10 * updated.affected / updated.devices, updated.affected));
         worst.map(|(slice, arms, _)| (slice, arms))
     }

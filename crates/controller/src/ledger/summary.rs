@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use tidegate_model::{Catalog, Exposure, Release, RolloutState, withdrawal};
+use tidegate_model::{Catalog, Exposure, Held, Release, RolloutState, withdrawal};
 
 use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
 use super::{Rules, Summary};
@@ -12,9 +12,10 @@ use crate::adaptive::{Membership, Regularity, Scope, Standing, WeakProof};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
+use crate::held_mark::LOST_PROVEN;
 use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
-use crate::{proven, silence};
+use crate::{held, proven, silence};
 
 pub(super) fn of(
     catalog: &Catalog,
@@ -23,7 +24,7 @@ pub(super) fn of(
     entries: impl Iterator<Item = (Entry, u64)> + Clone,
     is_complete: bool,
 ) -> Summary {
-    let mut sums = Sums { rules, labels, summary: Summary { is_complete, ..Summary::default() } };
+    let mut sums = Sums { rules, labels, summary: Summary { is_complete, hold: hold(catalog, rules), ..Summary::default() } };
     let (counted_crashes, counted_silence) = if is_complete {
         (sums.compare_crashes(catalog, entries.clone()), sums.compare_silence(catalog, entries.clone()))
     } else {
@@ -183,6 +184,10 @@ pub(super) fn is_stopped(catalog: &Catalog, rules: &Rules, release: &str) -> boo
     })
 }
 
+pub(super) fn hold(catalog: &Catalog, rules: &Rules) -> Option<Held> {
+    catalog.releases().get(&rules.release)?.body.rollout.held().filter(|held| held.message.contains(LOST_PROVEN))
+}
+
 fn tolerated(rules: &Rules) -> f64 {
     rules.gate().and_then(|gate| gate.sequential_test).map_or(0.0, |test| fraction(test.tolerate))
 }
@@ -246,7 +251,8 @@ impl Sums<'_> {
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let (Summary { silence, contact, lost_proven, overdue_proven, baseline, .. }, labels) = (&mut self.summary, self.labels);
+        let Summary { silence, contact, lost_proven, overdue_proven, baseline, hold, .. } = &mut self.summary;
+        let (labels, held) = (self.labels, hold.as_ref().map(held::slice_of));
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)
@@ -289,7 +295,7 @@ impl Sums<'_> {
                 _ => {} // No other entry says whether a device is in contact.
             }
         }
-        let worst = |it: &Overdue| it.worst(tolerated(self.rules)).map(|(slice, arms)| (slice.map(str::to_owned), arms));
+        let worst = |it: &Overdue| it.worst(tolerated(self.rules), held).map(|(slice, arms)| (slice.map(str::to_owned), arms));
         (*lost_proven, contact.overdue) = (worst(&overdue), overdue.control());
         // A later release uses up the control group, so its devices stand in. It may have the same fault, so they excuse nothing.
         if lost_proven.is_none() && !ahead.is_empty() {

@@ -154,6 +154,10 @@ impl Ledger {
         self.blocked.1
     }
 
+    pub(crate) fn expired_leases(&self) -> impl Iterator<Item = &DeviceKey> {
+        self.leases.expired(self.unblocked_at(), self.rules.lease_terms)
+    }
+
     pub(crate) fn rules(&self) -> &Rules {
         &self.rules
     }
@@ -210,6 +214,8 @@ impl Ledger {
         if has_changed {
             let summary = summary::of(catalog, &self.rules, &self.labels, self.entries.current(), is_complete);
             self.summary = Some(summary.with_metrics(catalog, &self.rules, &self.metrics));
+        }
+        if has_changed && is_complete {
             let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
             // The time of a freeze is taken out of the stage's age instead.
             self.blocked = (

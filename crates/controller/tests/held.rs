@@ -1,10 +1,11 @@
 //! A rollout that cannot progress says why.
 
 use tidegate_controller::EventKind::{Failed, Rebooting, Succeeded};
-use tidegate_model::{Exposure, Gate, HeldCause, Proven, Span, Verb};
+use tidegate_model::{Exposure, Gate, HeldCause, HoldKind, HoldScope, HoldSpec, Proven, Span, Spec, Verb, Window};
 
 use crate::adaptive::{built_in, take, with_fleet};
-use crate::support::{HOUR, Runner, canary, stage, staged};
+use crate::support::{HOUR, PUBLISH, Runner, canary, hold, stage, staged};
+use crate::waitlist::of_devices;
 
 /// The stored cause, which must be the one that `rollout status` shows.
 fn cause(runner: &Runner) -> Option<HeldCause> {
@@ -61,4 +62,21 @@ fn download_errors_hold_a_rollout_at_once_and_never_fail_it() {
     assert_eq!(cause(runner.at(24 * HOUR).expect("r1", "Active canary RUNNING")), Some(HeldCause::DownloadErrors));
     canaries.iter().for_each(|device| _ = runner.reports(*device, "r1", Succeeded, ""));
     assert_eq!(cause(&runner), None);
+}
+
+/// Three devices, of which the first `windowed` have a daily window that opens at `hour` for 90 minutes.
+fn with_short_window(windowed: usize, hour: u64) -> Runner {
+    let window = Some(Window { cron: format!("0 {hour} * * *"), duration: Span::from_secs(90 * 60), timezone: None });
+    let hold = HoldSpec { window, ..hold("night", HoldKind::Window, HoldScope::Selector(of_devices(0..windowed))) };
+    let mut runner = Runner::new();
+    runner.sees(0..3, &[]).apply(vec![Spec::Hold(hold), Spec::Policy(built_in())]).act("r1", PUBLISH);
+    runner
+}
+
+#[test]
+fn absent_devices_yield_their_slots_when_a_window_opens() {
+    // At 13:00 and 20:00, the last lease is younger than a bake.
+    for (hour, wait) in [(12, 60), (13, HOUR + 60), (20, HOUR + 60), (21, 60)] {
+        assert_eq!(with_short_window(1, hour).at(hour * HOUR + wait).offered(1, "r1").len(), 1, "at {hour}:00");
+    }
 }

@@ -86,6 +86,11 @@ fn a_hold_outlasts_an_outage_of_its_control_group() {
     assert_passes(14_501);
 }
 
+#[test]
+fn dead_devices_keep_no_slot_from_those_with_a_window() {
+    [12_014, 17_059].into_iter().for_each(assert_passes);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

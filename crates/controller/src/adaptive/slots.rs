@@ -65,8 +65,7 @@ impl<'a> Slots<'a> {
         if !returning.is_empty() {
             return Some(self.admit(returning));
         }
-        let expired = self.ledger.leases.queue(Slot::Leased).take_while(|(until, _)| *until <= self.now).map(|(_, key)| key);
-        let expired = if self.claimants().next().is_some() { batch::keys(expired) } else { BTreeSet::new() };
+        let expired = if self.claimants().next().is_some() { batch::keys(self.ledger.expired_leases()) } else { BTreeSet::new() };
         if !expired.is_empty() {
             return Some(StepAction::Dismiss(expired));
         }

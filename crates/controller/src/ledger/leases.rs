@@ -11,6 +11,9 @@ use super::candidates::Details;
 use crate::health::index::min_key;
 use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 
+/// When the stage opened, and its period.
+type Terms = (Timestamp, Span);
+
 /// The state of a device whose slot may be reassigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Slot {
@@ -43,13 +46,7 @@ impl Leases {
     }
 
     /// A device that is removed and added again in the same state keeps its time.
-    pub(super) fn apply(
-        &mut self,
-        key: &DeviceKey,
-        slot: Option<(Slot, Option<Details>)>,
-        change: Change,
-        (opened_at, period): (Timestamp, Span),
-    ) {
+    pub(super) fn apply(&mut self, key: &DeviceKey, slot: Option<(Slot, Option<Details>)>, change: Change, terms: Terms) {
         let known = self.by_device.get(key).copied();
         match (change, slot, known) {
             (Change::Remove, _, Some((slot, at))) => {
@@ -60,10 +57,7 @@ impl Leases {
             }
             (Change::Add, None, Some(_)) => drop(self.by_device.remove(key)),
             (Change::Add, Some((slot, turn)), _) => {
-                let lease = period
-                    .max(Span::from_millis(self.now.since(opened_at).as_millis() / LEASES_PER_STAGE_AGE))
-                    .plus(SIGHTING_LAG);
-                let new = if slot == Slot::Leased { self.now.plus(lease) } else { self.now };
+                let new = if slot == Slot::Leased { lease_end(self.now, terms) } else { self.now };
                 let at = known.filter(|(before, _)| *before == slot).map_or(new, |(_, at)| at);
                 self.by_device.insert(key.clone(), (slot, at));
                 self.queues.insert((slot, at, key.clone()));
@@ -83,6 +77,17 @@ impl Leases {
         self.turns[usize::from(only_present)].iter().map(|((_, key), turn)| (key, turn))
     }
 
+    /// The devices whose lease has ended. A lease grows with the stage's age, and would outlast a window. So it ends when blocked
+    /// targets are freed or, if it had not lasted a period by then, one period later.
+    pub(super) fn expired(&self, unblocked_at: Option<Timestamp>, terms: Terms) -> impl Iterator<Item = &DeviceKey> {
+        let until = unblocked_at.map_or(self.now, |at| {
+            let least = terms.1.plus(SIGHTING_LAG);
+            let age_ms = if self.now < at.plus(least) { least.as_millis().cast_signed() } else { 1 };
+            lease_end(Timestamp::from_millis(at.as_millis() - age_ms), terms).max(self.now)
+        });
+        self.queue(Slot::Leased).take_while(move |(end, _)| *end <= until).map(|(_, key)| key)
+    }
+
     /// When the next lease ends.
     pub(crate) fn next_expiry(&self) -> Option<Timestamp> {
         self.queue_from(Slot::Leased, self.now.plus(Span::from_millis(1))).next().map(|(at, _)| at)
@@ -99,4 +104,9 @@ impl Leases {
         let queued = self.queues.range((slot, from, min_key())..);
         queued.take_while(move |(of, ..)| *of == slot).map(|(_, at, key)| (*at, key))
     }
+}
+
+/// A lease that begins later also ends later.
+fn lease_end(start: Timestamp, (opened_at, period): Terms) -> Timestamp {
+    start.plus(period.max(Span::from_millis(start.since(opened_at).as_millis() / LEASES_PER_STAGE_AGE))).plus(SIGHTING_LAG)
 }

@@ -159,7 +159,7 @@ fn patient_until(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &G
 
 fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
     let rollout = view.rollout();
-    let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::unblocked_at);
+    let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::resumed_at);
     let since = quiet_since(reports, view, target)?;
     let pace = reports.ledgers.get(view.release()).map_or(view.period(), |ledger| ledger.rules().pace());
     let outage = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.gate.learn);

@@ -48,8 +48,8 @@ pub(crate) struct Ledger {
     pub(crate) leases: Leases,
     pub(crate) ages: Ages,
     metrics: Sums,
-    /// The blocked targets at the last update, and when most of them were last freed.
-    blocked: (u64, Option<Timestamp>),
+    /// The blocked targets at the last update, and when most of them were first and last freed.
+    blocked: (u64, Option<(Timestamp, Timestamp)>),
     /// `None` after a change, until the next [`Ledger::advance`].
     summary: Option<Summary>,
 }
@@ -151,7 +151,12 @@ impl Ledger {
 
     /// When most blocked targets were last freed. They need time to check.
     pub(crate) fn unblocked_at(&self) -> Option<Timestamp> {
-        self.blocked.1
+        self.blocked.1.map(|(_, last)| last)
+    }
+
+    /// The same, but the first such time until a device has had an offer. A short window must not postpone a hold for good.
+    pub(crate) fn resumed_at(&self) -> Option<Timestamp> {
+        self.blocked.1.map(|(first, last)| if self.summary().population.admitted.started() == 0 { first } else { last })
     }
 
     pub(crate) fn expired_leases(&self) -> impl Iterator<Item = &DeviceKey> {
@@ -216,12 +221,10 @@ impl Ledger {
             self.summary = Some(summary.with_metrics(catalog, &self.rules, &self.metrics));
         }
         if has_changed && is_complete {
-            let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
+            let ((before, freed), blocked, now) = (self.blocked, self.summary().counts.stage.blocked, self.leases.now);
+            let freed = if 2 * blocked < before { Some((freed.map_or(now, |(first, _)| first), now)) } else { freed };
             // The time of a freeze is taken out of the stage's age instead.
-            self.blocked = (
-                if self.rules.is_frozen() { 0 } else { blocked },
-                if 2 * blocked < before { Some(self.leases.now) } else { unblocked_at },
-            );
+            self.blocked = (if self.rules.is_frozen() { 0 } else { blocked }, freed);
         }
         has_changed
     }

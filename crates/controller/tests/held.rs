@@ -80,3 +80,10 @@ fn absent_devices_yield_their_slots_when_a_window_opens() {
         assert_eq!(with_short_window(1, hour).at(hour * HOUR + wait).offered(1, "r1").len(), 1, "at {hour}:00");
     }
 }
+
+#[test]
+fn a_short_window_postpones_the_hold_of_a_fleet_that_never_checks_only_once() {
+    let mut runner = with_short_window(3, 12);
+    let held_at = |hour| runner.at(hour * HOUR).release("r1").rollout.held().map(|held| held.cause);
+    assert_eq!([13, 35, 37].map(held_at), [None, None, Some(HeldCause::NoOffers)]);
+}

@@ -91,6 +91,11 @@ fn dead_devices_keep_no_slot_from_those_with_a_window() {
     [12_014, 17_059].into_iter().for_each(assert_passes);
 }
 
+#[test]
+fn a_stage_whose_devices_never_check_is_held_in_a_short_window() {
+    assert_passes(26_251);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

@@ -73,6 +73,9 @@ pub(crate) fn held(
     if counted.stage.metrics == MetricVerdict::InDoubt {
         return None;
     }
+    // A newer release takes the devices of the stage, but may never reach the other targets that wait behind it.
+    let is_left_to_newer = continuous::is_overtaken(view.release(), &view.policy)
+        && view.stages_for_others().all(|index| index < view.rollout().stage_index);
     let is_held = |target: &&GateTarget<'_>| {
         let counts = counted.of(target.domain);
         let is_quiet = held_at(reports, view, target).is_some_and(|at| at <= now);
@@ -80,8 +83,7 @@ pub(crate) fn held(
         match target.verdict(view, &counts, now) {
             _ if counts.adaptive.loses_proven => true,
             _ if counts.awaits_blocked => false,
-            // A newer release has all its devices, and will supersede it.
-            _ if counts.adaptive.census.total() == 0 && continuous::is_overtaken(view.release(), &view.policy) => false,
+            _ if counts.adaptive.census.total() == 0 && is_left_to_newer => false,
             _ if counts.adaptive.is_waiting && patient_until(reports, view, target).is_some_and(|until| now < until) => false,
             _ if counts.adaptive.awaits_crashes && !counts.adaptive.is_stalled => false,
             // A device that checks rarely may take many bakes to prove its success.

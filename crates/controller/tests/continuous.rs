@@ -8,10 +8,10 @@ use tidegate_controller::status::{Cause, Statuses};
 use tidegate_machine::Code;
 use tidegate_machine::limits::OVERTAKEN_MAX;
 use tidegate_machine::rollback::{self, Target};
-use tidegate_model::{Command, Gate, Policy, ReleaseSpec, Rollback, RolloutState, Spec, Verb};
+use tidegate_model::{Command, Gate, HeldCause, Policy, ReleaseSpec, Rollback, RolloutState, Spec, Verb};
 
 use crate::adaptive::{built_in, play, with_fleet};
-use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, bundle, key, os, release, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, bundle, key, of_env, os, release, release_id};
 
 pub fn continuous(release: &str, edit: impl Fn(&mut Gate)) -> Policy {
     let mut policy = Policy { release: release_id(release), ..built_in() };
@@ -158,6 +158,17 @@ fn an_overtaken_release_that_no_device_has_soaked_is_no_rollback_target() {
     assert_eq!((overtaken.state, overtaken.stage_index, overtaken.held()), (RolloutState::Active, 0, None));
     let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Default, false).unwrap();
     assert_eq!(plan.target, release_id("r0"));
+}
+
+#[test]
+fn an_overtaken_rollout_with_an_empty_stage_is_held_if_other_targets_wait_behind_it() {
+    for (env, cause) in [("test", None), ("prod", Some(HeldCause::NoDevices))] {
+        let mut policy = continuous("r1", |_| {});
+        (policy.stages[0].selector, policy.stages[1].selector) = (of_env("test"), of_env(env));
+        let mut runner = Runner::with(policy);
+        deploy(runner.sees(0..5, &[("env", "prod")]), 2, PUBLISH).unwrap();
+        assert_eq!(wait(&mut runner, 2 * HOUR).release("r1").rollout.held().map(|held| held.cause), cause);
+    }
 }
 
 #[test]

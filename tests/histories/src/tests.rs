@@ -96,6 +96,11 @@ fn a_stage_whose_devices_never_check_is_held_in_a_short_window() {
     assert_passes(26_251);
 }
 
+#[test]
+fn an_overtaken_release_names_the_empty_stage_that_keeps_it_from_other_targets() {
+    assert_passes(17_540);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

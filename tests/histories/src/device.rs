@@ -37,6 +37,8 @@ pub struct Device {
     pub installed_from: Option<String>,
     /// The release that broke its service, and its version.
     pub unhealthy: Option<(String, Version)>,
+    /// The versions from which it has fallen back by itself.
+    pub fell_back_from: Vec<Version>,
     pub life: Life,
     /// The memory that its checks report, if any.
     pub memory: Option<String>,
@@ -92,6 +94,7 @@ pub fn fleet(history: &History) -> Vec<Device> {
             runs_since: 0,
             installed_from: None,
             unhealthy: None,
+            fell_back_from: Vec::new(),
             memory: history.has(Feature::Metrics).then(|| "1".to_owned()),
             previous: Version::default(),
             life: if history.has(Feature::Latecomers) && index >= shipped { Life::NotShipped } else { Life::Idle },

@@ -282,7 +282,7 @@ impl Oracle {
         self.rollbacks.retain(|release, own| release != id || Some(*own) == to);
     }
 
-    /// Requires the offer of `to`, or of a later release that is open to the device.
+    /// Requires the offer of `to`, or of a later release that is open to the device. A back-off hold on `to` still applies.
     pub fn judge_rollback(&self, bad: &Released, to: Version, device: &Device, response: &Response) -> Verdict {
         let journal = &self.journal;
         let has = device.unhealthy.as_ref().map(|(release, _)| release).or(device.installed_from.as_ref());
@@ -294,6 +294,7 @@ impl Oracle {
             && !journal.releases.iter().any(|own| own.cohort == cohort && own.version == bad.version);
         let is_owed = has.is_some_and(|id| id.split('@').next() == Some(&bad.id))
             && (cohort == bad.cohort || follows_move)
+            && !device.fell_back_from.contains(&to)
             && !journal.is_pinned(device)
             && !journal.freezes.iter().any(|freeze| freeze.only == Some(to) && journal.covers(freeze, device))
             && journal.releases.iter().all(can_install);

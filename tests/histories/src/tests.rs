@@ -101,6 +101,11 @@ fn an_overtaken_release_names_the_empty_stage_that_keeps_it_from_other_targets()
     assert_passes(17_540);
 }
 
+#[test]
+fn a_rollback_owes_no_device_the_version_from_which_it_has_fallen_back() {
+    assert_passes(28_826);
+}
+
 /// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {

@@ -277,7 +277,10 @@ impl World<'_> {
                 device.unhealthy = offer.release.clone().map(|release| (release, offer.version));
                 self.cluster.report(device, offer, EventKind::Failed);
             }
-            (Quality::RollsBack, _) => self.cluster.report(device, offer, EventKind::RolledBackLocally),
+            (Quality::RollsBack, _) => {
+                device.fell_back_from.push(offer.version);
+                self.cluster.report(device, offer, EventKind::RolledBackLocally);
+            }
             (Quality::Bricks | Quality::BricksMidway | Quality::BricksSilently | Quality::WorksOnBench, _) => {
                 device.life = Life::Bricked;
             }

@@ -133,7 +133,10 @@ impl DataDir {
     /// The sorted names of the services that have run here; none if the agent last ran a single one.
     #[must_use]
     pub fn service_names(&self) -> Vec<String> {
-        let names = self.vfs.read_dir(&self.path.join("services")).unwrap_or_default();
+        let mut names = self.vfs.read_dir(&self.path.join("services")).unwrap_or_default();
+        names.retain(|name| {
+            !self.vfs.read_dir(&self.service(name).path).is_err_and(|error| error.kind() == io::ErrorKind::NotADirectory)
+        });
         let is_single = || self.read_json::<State>(&self.path.join("state.json")).is_some_and(|state| state.device.is_some());
         if names.is_empty() || is_single() { Vec::new() } else { names }
     }
@@ -355,6 +358,14 @@ mod tests {
         let refused = dir.load(&random).unwrap_err().to_string();
         assert!(refused.ends_with("state.json has format 3, but this agent supports 2"), "{refused}");
         assert!(temp.path().join("state.json").exists());
+    }
+
+    #[test]
+    fn a_stray_file_is_no_service() {
+        let temp = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(temp.path().join("services/web")).unwrap();
+        std::fs::write(temp.path().join("services/notes"), "").unwrap();
+        assert_eq!(DataDir::new(Arc::new(StdVfs), temp.path().to_owned()).service_names(), ["web"]);
     }
 
     #[test]

@@ -83,7 +83,13 @@ pub(crate) async fn join(join: &Join, dir: &Path, platform: Platform) -> Result<
     vfs.create_dir_all(&services).map_err(|error| JoinError::Write(services.clone(), error))?;
     if let Some(mut service) = service {
         let (product, root_file) = (service.product.clone(), config_dir.join(format!("roots/{}.json", service.product)));
-        if service.root().is_none() && pin_root(&*vfs, &upstreams, &product, &enrolled, &root_file).await? {
+        let issued = async { Some(upstreams.enrol(product.as_str(), None, &bearer(&enrolled.credential)?, 0).await) }.await;
+        // The product may not exist yet, and then needs no credential.
+        if let Some(error) = issued.as_ref().and_then(|it| it.as_ref().err()).filter(|it| it.kind != ErrorKind::UnknownProduct) {
+            lines.push(format!("warning: service {product} has no device credential yet: {}", error.message));
+        }
+        let token = issued.and_then(|issued| bearer(&issued.ok()?.credential));
+        if service.root().is_none() && pin_root(&*vfs, &upstreams, &product, (&enrolled, token), &root_file).await? {
             service.set_root(&root_file);
         }
         lines.push(match service.root() {
@@ -184,15 +190,12 @@ async fn pin_root(
     vfs: &dyn Vfs,
     upstreams: &Upstreams,
     product: &ProductId,
-    machine: &Enrolled,
+    (machine, token): (&Enrolled, Option<HeaderValue>),
     path: &Path,
 ) -> Result<bool, Error> {
     if vfs.exists(path)? {
         return Ok(true);
     }
-    // The product may not exist yet, and then needs no credential.
-    let issued = async { upstreams.enrol(product.as_str(), None, &bearer(&machine.credential)?, 0).await.ok() }.await;
-    let token = issued.and_then(|issued| bearer(&issued.credential));
     let identity = Identity { product: product.as_str().into(), device: machine.device.as_str().into(), token };
     let fetch = async || trust::fetch_root(upstreams, identity.clone()).await.map_err(JoinError::Refused);
     let mut root = fetch().await?;

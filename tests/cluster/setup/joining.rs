@@ -123,6 +123,20 @@ async fn a_revoked_machine_joins_again_and_keeps_its_settings() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn joining_a_product_of_another_issuer_names_the_remedy() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ tidegate credential add-issuer factory.key --generate --product app > /dev/null 2>&1
+        $ start-agent m $(cat agent) --product app --run | grep warning
+        warning: service app has no device credential yet: [..]`tidegate credential enrol`[..]
+        $ tidegate credential enrol --product app --batch b --count 1 --secret-file enrol.token > /dev/null 2>&1
+        $ start-agent m tidegate-agent join --product app | grep -c warning
+        0";
+    machines.run(steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_removed_node_is_told_so_and_a_rotation_revokes_node_tokens() {
     let machines = Machines::new().await;
     machines.run(THREE_NODES).await;

@@ -103,7 +103,10 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         let is_withdrawn = target.rollout.state == RolloutState::RolledBack && !withdrawal::is_superseded_healthy(target);
         let is_permanent = is_recalled(catalog, &target.bundle) || is_withdrawn || target.dead_end;
         let stopped = if target.rollout.gate_failed { Refusal::Failing } else { Refusal::Stopped };
-        return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { stopped(id.clone()) });
+        // Resuming the copy of a paused release would change nothing.
+        let origin = copies_of_paused(catalog).into_iter().find(|(_, copies)| copies.contains(id)).map(|(origin, _)| origin);
+        let paused = origin.filter(|_| can_revert_to(catalog, target)).unwrap_or_else(|| id.clone());
+        return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { stopped(paused) });
     }
     if history.is_overtaken(target) && !history.was_open_to_targets(target) {
         return Err(Refusal::RollingOut(id.clone()));

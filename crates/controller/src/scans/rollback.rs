@@ -125,9 +125,9 @@ impl Return {
             (Self::Blocked, Some(Reason::PositionUnknown | Reason::NoReleases | Reason::NoCohort)) => Some(
                 "is in a cohort that does not offer the old version; resume that if it is paused there, move the device back, or give it an override that allows a lower version",
             ),
-            (Self::Blocked, Some(Reason::UpToDate)) => {
-                Some("is in a cohort that still offers this version; roll that back too, or move the device back")
-            }
+            (Self::Blocked, Some(Reason::UpToDate)) => Some(
+                "is in a cohort that still offers this version; roll that back too, deploy a fix there, or move the device back",
+            ),
             _ => self.obstacle(),
         }
     }

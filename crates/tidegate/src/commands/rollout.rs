@@ -11,6 +11,7 @@ pub mod wait;
 use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
+use tidegate_controller::status::Cause;
 use tidegate_machine::Impact;
 use tidegate_machine::rollback::Refusal;
 use tidegate_model::{
@@ -155,6 +156,10 @@ async fn report_unchanged(client: &Client, output: Output, release: &Release, mo
     if let Some(to) = &release.rollout.revert_to {
         describe_revert(client, &release.id).await;
         note(format!("to interrupt that: tidegate pause {} --version {to}", release.product));
+    } else if let Ok((status, _)) = fetch::one(client, &release.id).await
+        && status.cause == Cause::OriginPaused.as_str()
+    {
+        note(render::advice(&status));
     }
 }
 
@@ -193,6 +198,7 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
         Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
         Verb::Withdraw { revert_to: None, .. } => {
             let target = async { revert_target(client, &lookup::release(client, &transition.release).await?).await };
+            note(format!("{} is withdrawn", transition.release));
             note(match target.await {
                 Ok(Err(Refusal::NoTarget)) => {
                     "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned()

@@ -1,5 +1,7 @@
 //! Rollbacks, reverts and recalls of deployed releases.
 
+use tidegate_machine::rollback;
+
 use super::*;
 
 #[test]
@@ -174,6 +176,11 @@ fn the_copy_of_a_paused_release_is_no_revert_target() {
     assert_eq!(statuses.of(withdrawn, None).command().unwrap(), "tidegate rollout withdraw web-prod-3.0.0 --revert");
     let target = graph::revert_to(catalog, withdrawn, tidegate_machine::settings::CLUSTER_VERSION_MAX);
     assert_eq!(target.unwrap().as_str(), "web-1.0.0@prod");
+    let copy = rollback::Target::Chosen(withdrawn.rollout.revert_to.as_ref().unwrap());
+    assert_eq!(
+        rollback::plan(catalog, withdrawn, copy, false),
+        Err(rollback::Refusal::Stopped(ReleaseId::new("web-2.0.0").unwrap()))
+    );
 }
 
 #[test]

@@ -287,7 +287,7 @@ pub struct Fleet {
     /// Encoding of the device list unless it is UTF-8 or UTF-16, e.g. windows-1252
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<String>,
-    /// Product of devices that specify none; optional if there is only one
+    /// Product of the registered devices to compare, or of those in FILE that specify none
     #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
     /// Installed release of devices that specify none [default: what a registered device last reported]

@@ -18,8 +18,8 @@ use crate::fleet::devices::{self, Defaults};
 use crate::fleet::{DEVICES_MAX, PROGRESS_DEVICES};
 use crate::manifests::Manifests;
 use crate::output::{columns, map, note, number, print, text};
-use crate::time;
 use crate::time::parse_instant;
+use crate::{lookup, time};
 
 /// Up to this many registered devices are read one by one, because a listing also reads all unregistered ones.
 const LOOKUPS_MAX: usize = 2_000;
@@ -60,18 +60,27 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     let only_product = names.products.keys().next().filter(|_| names.products.len() == 1);
     let product = fleet.product.as_ref().or(only_product).cloned();
     let defaults = Defaults { product, release: fleet.on.clone(), names };
+    let mut known = 0;
     match fleet.devices.as_ref().and_then(Option::as_ref) {
         Some(path) => devices::read(path, fleet.encoding.as_deref(), &defaults, &mut each)?,
         None => {
             let is_changed = |id: &ProductId| before.catalog().product_root(Some(id)) != after.catalog().product_root(Some(id));
-            registered(client, &before, &defaults, |id| is_requested(fleet) || is_changed(id), &mut each).await?;
+            let is_included = |id: &ProductId| match &fleet.product {
+                Some(named) => id.as_str() == named,
+                None => is_requested(fleet) || is_changed(id),
+            };
+            registered(client, &before, &defaults, is_included, &mut each).await?;
+            for product in before.catalog().products().keys().filter(|id| is_included(id)) {
+                known +=
+                    lookup::installed_versions(client, product).await.into_iter().flatten().map(|it| it.devices).sum::<u64>();
+            }
         }
     }
     if is_requested(fleet) || comparison.devices > 0 {
         show(output, &comparison, now, exported.config_version);
     }
-    if !is_requested(fleet) && comparison.devices > 0 {
-        note("only registered devices are counted; list others with --devices=FILE");
+    if known > comparison.devices {
+        note(format!("warning: only registered devices are counted, but {known} are known; list them with --devices=FILE"));
     }
     Ok(())
 }

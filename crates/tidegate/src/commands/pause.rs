@@ -85,8 +85,27 @@ fn warn_of_others(catalog: &Catalog, paused: &[Release]) {
     }
 }
 
-pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
-    let which = &match &which::of_boards(client, which, Some(RolloutState::Paused)).await?[..] {
+pub async fn resume(client: &Client, output: Output, arguments: &Resume) -> Outcome {
+    let boards = which::of_boards(client, &arguments.which, Some(RolloutState::Paused)).await?;
+    resume_found(client, output, arguments, &boards).await?;
+    if let Some(Release { product, .. }) = boards.first() {
+        let catalog = which::catalog(client, product).await?;
+        let (paused, _) = boards::to_resume(catalog.releases().values().map(|stored| &stored.body), false);
+        let ids = Vec::from_iter(paused.iter().map(|it| &it.id));
+        if !ids.is_empty() {
+            note(format!("warning: these stay paused: {}; resume them with --version", abridged(&ids)));
+        }
+    }
+    Ok(())
+}
+
+async fn resume_found(
+    client: &Client,
+    output: Output,
+    Resume { which, acknowledge, yes }: &Resume,
+    found: &[Release],
+) -> Outcome {
+    let which = &match found {
         [] => {
             let (_, found) = ambiguous(client, which).await?;
             match Vec::from_iter(found.iter().filter(|it| it.rollout.state == RolloutState::Paused))[..] {

@@ -390,10 +390,7 @@ fn status_suggests_no_rollback_that_would_be_refused() {
         (status.command().unwrap(), status.to_string().contains("no earlier release is healthy"))
     };
     assert_eq!(advice(&runner), ("tidegate rollback os --version r1".to_owned(), false));
-    assert_eq!(
-        advice(runner.act("r0", Verb::Pause)),
-        ("tidegate deploy FILE --product os --version NEXT --supersede".to_owned(), true)
-    );
+    assert_eq!(advice(runner.act("r0", Verb::Pause)), ("tidegate rollout withdraw r1".to_owned(), true));
 }
 
 #[test]

@@ -75,6 +75,18 @@ pub fn describe(Window { cron, duration, timezone }: &Window) -> String {
     format!("{} ({}) for {duration}", words().unwrap_or_else(|| format!("At {cron}")), timezone.as_deref().unwrap_or("UTC"))
 }
 
+/// One sentence for each maintenance window in force.
+pub fn windows(catalog: &Catalog, now: Timestamp) -> impl Iterator<Item = String> {
+    catalog.holds().values().map(|stored| &stored.body).filter(move |hold| hold.is_in_force(now)).filter_map(move |hold| {
+        let window = hold.window.as_ref()?;
+        let next = match tidegate_eligibility::window_open_from(window, now)? {
+            at if at > now => format!("it opens next at {at}"),
+            _ => "it is open".to_owned(),
+        };
+        Some(format!("{} has a maintenance window for {}: {}; {next}", hold.product, audience(hold), describe(window)))
+    })
+}
+
 /// The devices that a hold applies to, in words.
 pub fn audience(hold: &Hold) -> String {
     match &hold.scope {

@@ -92,9 +92,12 @@ async fn a_moved_device_is_not_back_while_its_cohort_offers_the_bad_version() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status_names_a_moved_device_that_is_ahead_of_its_cohort() {
     let site = site_with_moved_device().await;
-    assert_has(&site.run("status", 0).await.0, &["app 2.0.0 runs on 1 device in beta, which has only lower versions"]);
+    assert_has(
+        &site.run("status", 0).await.0,
+        &["app 2.0.0 runs on 1 device in beta, which has neither that nor a higher version"],
+    );
     site.run("deploy FILE --product app --version 3.0.0 --cohort beta --no-wait", 0).await;
-    assert!(!site.run("status", 0).await.0.contains("lower versions"));
+    assert!(!site.run("status", 0).await.0.contains("neither"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,7 +112,10 @@ async fn a_release_without_a_way_back_needs_a_fix() {
     let site = Site::start("").await;
     site.run("deploy FILE --product new --version 1.0.0 --no-wait", 0).await;
     site.run("rollback new --no-wait", 1).await;
-    assert_has(&site.run("status new", 0).await.0, &["Next: tidegate deploy FILE --product new --version NEXT --supersede"]);
+    assert_has(
+        &site.run("status new", 0).await.0,
+        &["repeat its `tidegate deploy` command with a higher version and --supersede.\n"],
+    );
     site.run("deploy FILE --product new --version 1.0.1 --supersede --no-wait", 0).await;
     assert_has(&site.run("status new", 0).await.0, &["Nothing needs attention"]);
 }
@@ -132,12 +138,11 @@ async fn the_advice_for_a_moved_device_that_failed_names_its_own_release() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_names_the_window_of_a_rollout_in_progress() {
+async fn status_and_deploy_name_a_window_and_its_next_opening() {
     let site = Site::start("").await;
     let window =
         "{kind: hold, id: night, product: app, hold: window, scope: {product: app}, window: {cron: '30 2 * * *', duration: 1h}}";
     site.cluster.apply(window).await;
-    assert!(!site.run("status", 0).await.0.contains("window"));
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     assert_has(
         &site.run("status", 0).await.0,
@@ -148,6 +153,34 @@ async fn status_names_the_window_of_a_rollout_in_progress() {
     let waits = || async { (site.status().await["status"]["cause"] == "TARGETS_BLOCKED").then_some(()) };
     wait::until("the rollout waits for the window", TIMEOUT, waits).await;
     assert_has(&site.run("status", 0).await.0, &["it opens next at 2", "-02-29T00:00:00", "Nothing needs attention"]);
+    assert_eq!(site.status().await["status"]["command"], "tidegate status app");
+    assert_has(&site.run(&format!("{DEPLOY} --for 1ms"), 5).await.1, &["it opens next at 2"]);
+    site.run("promote app --full --reason urgent", 0).await;
+    assert_has(&site.run("status", 0).await.0, &["it opens next at 2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diff_counts_the_named_product_and_says_that_devices_are_left_out() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    let records = "[{kind: product, id: other}, {kind: device, id: o1, product: other}, {kind: device, id: d1, product: app}]";
+    site.cluster.apply(records).await;
+    let freeze = site.cluster.folder.path().join("freeze.yaml");
+    std::fs::write(&freeze, "{kind: hold, id: h, product: app, hold: freeze, scope: {product: app}}").expect("it is writable");
+    let (_, stderr) = site.run(&format!("diff -f {} --devices --product app", freeze.display()), 0).await;
+    assert_has(&stderr, &[" of 1 devices are offered", "only registered devices are counted, but 5 are known"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resume_names_the_boards_that_stay_paused() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin");
+    for (version, board) in [("2.0.0", "pi"), ("2.0.0", "gw"), ("3.0.0", "gw")] {
+        site.run(&format!("deploy {},board={board} --product app --version {version} --no-wait", file.display()), 0).await;
+    }
+    site.run("pause app --version 2.0.0", 0).await;
+    assert_has(&site.run("resume app", 0).await.1, &["these stay paused: app-2.0.0"]);
+    assert!(!site.run("resume app --version 2.0.0", 0).await.1.contains("warning"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -86,7 +86,8 @@ impl Status<'_> {
             _ if self.has(Cause::RollbackIncomplete) => Some(Action::Undo),
             Cause::Completed if self.has(Cause::Failing) => Some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
-            Cause::Paused if self.is_paused_for_rollback() => Some(Action::Undo),
+            // Without a way back it needs a fix, and only the operator knows the flags that deploy that to the same devices.
+            Cause::Paused if self.is_paused_for_rollback() => self.no_rollback().is_none().then_some(Action::Undo),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
             Cause::GateFailed | Cause::Recalled => {
@@ -155,11 +156,7 @@ impl Status<'_> {
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout withdraw {} --revert", self.release.id),
             Action::Undo if self.no_rollback().is_some() && self.cause() != Cause::TargetsStranded => {
-                match self.state() {
-                    // It is stopped already, and a withdrawal could not be undone.
-                    State::Paused => format!("deploy FILE --product {} --version NEXT --supersede", self.release.product),
-                    _ => format!("rollout withdraw {}", self.release.id),
-                }
+                format!("rollout withdraw {}", self.release.id)
             }
             Action::Undo => {
                 let id = if matches!(self.state(), State::Withdrawn | State::Completed) { self.release.id.as_str() } else { id };
@@ -180,6 +177,9 @@ impl Status<'_> {
             Action::CheckCluster => "doctor".to_owned(),
             Action::CheckHolds if self.has(Cause::Pinned) && !self.has(Cause::DevicesHeld) && !self.has(Cause::Window) => {
                 format!("get override --product {}", self.release.product)
+            }
+            Action::CheckHolds if self.has(Cause::Window) && !self.has(Cause::DevicesHeld) => {
+                format!("status {}", self.release.product)
             }
             Action::CheckHolds => format!("get hold --product {}", self.release.product),
             Action::CheckDevices => format!("device list --known --product {}", self.release.product),

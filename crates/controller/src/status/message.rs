@@ -8,6 +8,8 @@ use tidegate_model::{CellState, Ppm, Release, RolloutState, Stage, StageState, T
 use super::{Cause, Condition, Status};
 
 const RECALLED: &str = "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.";
+const SHIP_FIX: &str =
+    "To ship a fix to the same devices, repeat its `tidegate deploy` command with a higher version and --supersede.";
 
 /// Formats a time with its preposition, such as "in 5 min" or "at 12:00".
 type When<'w> = &'w dyn Fn(Timestamp) -> String;
@@ -30,7 +32,8 @@ impl Status<'_> {
         let review = self.proposal.map(|id| format!("Change {id} awaits review."));
         let stale = |id| format!("Change {id} can no longer be approved, because devices cannot go back to its target.");
         let review = review.or(self.stale_rollback.map(stale));
-        let no_rollback = self.no_rollback().map(|refusal| format!("`tidegate rollback` would refuse, because {refusal}."));
+        let no_rollback =
+            self.no_rollback().map(|refusal| format!("`tidegate rollback` would refuse, because {refusal}. {SHIP_FIX}"));
         conditions.map(|condition| self.sentence(condition, when)).chain(no_rollback).chain(review).collect::<Vec<_>>().join(" ")
     }
 

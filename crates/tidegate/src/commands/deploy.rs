@@ -8,16 +8,20 @@ use std::time::{Duration, Instant};
 
 use tidegate_client::Client;
 use tidegate_manifest::print::Value;
+use tidegate_model::ProductId;
+use tidegate_planning::holds;
 use tidegate_planning::wait::was_gate_skipped;
 
-use super::change;
+use super::release::targets::NAMES_MAX;
 use super::release::{Caller, Created, create, images, inputs};
 use super::rollout::wait;
+use super::{change, which};
 use crate::cli::Output;
 use crate::cli::bundle::Deploy;
 use crate::cli::release::ReleaseCreate;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, text};
+use crate::time;
 
 /// Uploads the file, publishes a release, and waits until the last gate for its targets has passed. Repeating it resumes the wait.
 pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outcome {
@@ -68,6 +72,11 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     };
     if arguments.dry_run || arguments.no_wait {
         return created.require_all_boards();
+    }
+    if let Ok(product) = ProductId::new(&arguments.product)
+        && let Ok(catalog) = which::catalog(client, &product).await
+    {
+        holds::windows(&catalog, time::now()).take(NAMES_MAX).for_each(note);
     }
     if !created.boards.is_empty() {
         return boards::wait(client, &arguments.product, &created.boards, timeout).await.and(created.require_all_boards());

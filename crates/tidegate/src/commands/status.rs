@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
-use tidegate_client::eligibility::window_open_from;
 use tidegate_client::{Client, Consistency};
 use tidegate_controller::scans::Census;
 use tidegate_controller::status::{Cause, State};
@@ -37,7 +36,7 @@ const BAR_WIDTH: usize = 20;
 struct Report {
     rows: Vec<Value>,
     attention: Vec<String>,
-    /// Why rollouts that need no attention may not move.
+    /// Why devices may wait although nothing needs attention.
     windows: Vec<String>,
 }
 
@@ -136,8 +135,8 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         report.rows.push(row([cohort.map_or("", CohortId::as_str), version, "", ""], *devices));
         if let Some(cohort) = cohort.filter(|cohort| overview::is_ahead(&catalog, product, cohort, version)) {
             report.attention.push(format!(
-                "{product} {version} runs on {} in {cohort}, which has only lower versions. Such a device gets no update until you \
-                 deploy a higher version there, move it back, or roll {version} back.",
+                "{product} {version} runs on {} in {cohort}, which has neither that nor a higher version. Such a device gets no \
+                 update until you deploy or promote one there, or move it back.",
                 plural(*devices as usize, "device")
             ));
         }
@@ -145,16 +144,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
     let others = total - placement.own.values().chain(placement.foreign.values()).sum::<u64>();
     report.rows.extend((others > 0).then(|| row(["", "other", "", ""], others)));
     report.attention.extend(freezes(&catalog));
-    if rollouts.values().any(|it| has_cause(it, Cause::Window) && State::parse(&it.state) != Some(State::Completed)) {
-        report.windows.extend(catalog.holds().values().map(|stored| &stored.body).filter_map(|hold| {
-            let (window, now) = (hold.window.as_ref().filter(|_| hold.is_in_force(time::now()))?, time::now());
-            let next = match window_open_from(window, now)? {
-                at if at > now => format!("it opens next at {at}"),
-                _ => "it is open".to_owned(),
-            };
-            Some(format!("{product} has a maintenance window for {}: {}; {next}", holds::audience(hold), holds::describe(window)))
-        }));
-    }
+    report.windows.extend(holds::windows(&catalog, time::now()));
     Ok(report)
 }
 

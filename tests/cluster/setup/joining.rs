@@ -131,8 +131,7 @@ async fn joining_a_product_of_another_issuer_names_the_remedy() {
         $ start-agent m $(cat agent) --product app --run | grep warning
         warning: service app has no device credential yet: [..]`tidegate credential enrol`[..]
         $ tidegate credential enrol --product app --batch b --count 1 --secret-file enrol.token > /dev/null 2>&1
-        $ start-agent m tidegate-agent join --product app | grep -c warning
-        0";
+        $ start-agent m tidegate-agent join --product app > out && ! grep warning out";
     machines.run(steps).await;
 }
 

@@ -571,7 +571,7 @@ async fn a_failed_gate_rolls_back_if_asked_to_and_a_migration_is_only_paused() {
         assert_has(&site.run("rollback app", 1).await.1, &["NO_ROLLBACK: app-3.0.0 is stopped", "no way back: schema"]);
     }
     assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["PAUSED"]);
-    assert_has(&site.run("rollout withdraw app-3.0.0", 0).await.1, &["until you deploy a fix", "no way back: schema"]);
+    assert_has(&site.run("rollout withdraw app-3.0.0", 0).await.1, &["until they get a fix", "no way back: schema"]);
     assert_has(&site.run("rollout withdraw app-3.0.0 --revert", 1).await.1, &["NO_ROLLBACK", "no way back: schema"]);
     assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["until they get a fix", "no way back: schema"]);
     assert!(!site.check("d1", "app-3.0.0").await);

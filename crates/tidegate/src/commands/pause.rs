@@ -90,10 +90,13 @@ pub async fn resume(client: &Client, output: Output, arguments: &Resume) -> Outc
     resume_found(client, output, arguments, &boards).await?;
     if let Some(Release { product, .. }) = boards.first() {
         let catalog = which::catalog(client, product).await?;
-        let (paused, _) = boards::to_resume(catalog.releases().values().map(|stored| &stored.body), false);
-        let ids = Vec::from_iter(paused.iter().map(|it| &it.id));
+        let paused = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Paused);
+        let ids = Vec::from_iter(paused.map(|stored| &stored.body.id));
         if !ids.is_empty() {
-            note(format!("warning: these stay paused: {}; resume them with --version", abridged(&ids)));
+            note(format!(
+                "warning: these stay paused: {}; resume one with --version, and --acknowledge if its gate has failed",
+                abridged(&ids)
+            ));
         }
     }
     Ok(())
@@ -119,14 +122,7 @@ async fn resume_found(
         }
         [one] => which::only(which, one),
         several => {
-            let (others, failed) = boards::to_resume(several, *acknowledge);
-            if !failed.is_empty() {
-                let ids = Vec::from_iter(failed.iter().map(|it| &it.id));
-                note(format!(
-                    "warning: these stay paused, because their gates have failed: {}; resume one with --board and --acknowledge",
-                    abridged(&ids)
-                ));
-            }
+            let (others, _) = boards::to_resume(several, *acknowledge);
             let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
             return transition_all(client, output, which, &others, (steps, "resumed")).await;
         }

@@ -196,23 +196,7 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
     report(output, &transition.release, moved, is_opened.then_some(reach));
     match &transition.verb {
         Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
-        Verb::Withdraw { revert_to: None, .. } => {
-            let target = async { revert_target(client, &lookup::release(client, &transition.release).await?).await };
-            note(format!("{} is withdrawn", transition.release));
-            note(match target.await {
-                Ok(Err(Refusal::NoTarget)) => {
-                    "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned()
-                }
-                Ok(Err(refusal)) => format!("devices that installed it keep it until you deploy a fix, because {refusal}"),
-                Ok(Ok(_)) | Err(_) => {
-                    format!(
-                        "devices that installed it keep it; to revert them: tidegate rollout withdraw {} --revert",
-                        transition.release
-                    )
-                }
-            });
-        }
-        Verb::Withdraw { revert_to: Some(_), .. } => describe_revert(client, &transition.release).await,
+        Verb::Withdraw { .. } => describe_revert(client, &transition.release).await,
         Verb::Disable => note(format!("disabled: no device is offered {}, not even by a revert", transition.release)),
         Verb::Promote { .. } => {
             for outcome in &moved.written.objects {

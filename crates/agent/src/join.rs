@@ -85,11 +85,15 @@ pub(crate) async fn join(join: &Join, dir: &Path, platform: Platform) -> Result<
         let (product, root_file) = (service.product.clone(), config_dir.join(format!("roots/{}.json", service.product)));
         let issued = async { Some(upstreams.enrol(product.as_str(), None, &bearer(&enrolled.credential)?, 0).await) }.await;
         // The product may not exist yet, and then needs no credential.
-        if let Some(error) = issued.as_ref().and_then(|it| it.as_ref().err()).filter(|it| it.kind != ErrorKind::UnknownProduct) {
-            lines.push(format!("warning: service {product} has no device credential yet: {}", error.message));
-        }
+        let refusal = issued.as_ref().and_then(|it| it.as_ref().err()).filter(|it| it.kind != ErrorKind::UnknownProduct);
+        let refusal = refusal.map(|error| format!("service {product} has no device credential yet: {}", error.message));
+        lines.extend(refusal.iter().map(|refusal| format!("warning: {refusal}")));
         let token = issued.and_then(|issued| bearer(&issued.ok()?.credential));
-        if service.root().is_none() && pin_root(&*vfs, &upstreams, &product, (&enrolled, token), &root_file).await? {
+        // If the root needs a credential, the lack of that is the cause.
+        let cause = |error| refusal.map_or(error, |refusal| JoinError::Refused(refusal).into());
+        if service.root().is_none()
+            && pin_root(&*vfs, &upstreams, &product, (&enrolled, token), &root_file).await.map_err(cause)?
+        {
             service.set_root(&root_file);
         }
         lines.push(match service.root() {

@@ -95,8 +95,11 @@ impl Enroller {
 
 async fn issue(checks: &CheckService, trust: &ProductTrust, claims: Claims<'_>) -> HttpResult {
     let Some((issuer, signature)) = checks.source().sign(trust.issuers.iter().copied().collect(), claims.message()).await else {
-        let why = "no node is an issuer of this product; `tidegate credential enrol` makes them issuers";
-        return Err(Refusal::NotReady { why: Some(why.to_owned()), retry_after_s: checks.retry_soon_s() });
+        let why = format!(
+            "no node is an issuer; run `tidegate credential enrol --product {} --batch nodes --count 1 --secret-file nodes.token` once",
+            claims.product
+        );
+        return Err(Refusal::NotReady { why: Some(why), retry_after_s: checks.retry_soon_s() });
     };
     let mut body = serde_json::json!({"device": claims.device, "credential": claims.with_signature(issuer, &signature)});
     if claims.product == MACHINES {

@@ -85,13 +85,13 @@ fn warn_of_others(catalog: &Catalog, paused: &[Release]) {
     }
 }
 
-pub async fn resume(client: &Client, output: Output, arguments: &Resume) -> Outcome {
-    let boards = which::of_boards(client, &arguments.which, Some(RolloutState::Paused)).await?;
-    resume_found(client, output, arguments, &boards).await?;
-    if let Some(Release { product, .. }) = boards.first() {
+pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
+    let found = which::of_boards(client, which, Some(RolloutState::Paused)).await?;
+    let resumed = boards::to_resume(&found, *acknowledge).0;
+    if let Some(Release { product, .. }) = found.first() {
         let catalog = which::catalog(client, product).await?;
-        let paused = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Paused);
-        let ids = Vec::from_iter(paused.map(|stored| &stored.body.id));
+        let paused = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.state == RolloutState::Paused);
+        let ids = Vec::from_iter(paused.map(|it| &it.id).filter(|id| resumed.iter().all(|it| it.id != **id)));
         if !ids.is_empty() {
             note(format!(
                 "warning: these stay paused: {}; resume one with --version, and --acknowledge if its gate has failed",
@@ -99,16 +99,7 @@ pub async fn resume(client: &Client, output: Output, arguments: &Resume) -> Outc
             ));
         }
     }
-    Ok(())
-}
-
-async fn resume_found(
-    client: &Client,
-    output: Output,
-    Resume { which, acknowledge, yes }: &Resume,
-    found: &[Release],
-) -> Outcome {
-    let which = &match found {
+    let which = &match &found[..] {
         [] => {
             let (_, found) = ambiguous(client, which).await?;
             match Vec::from_iter(found.iter().filter(|it| it.rollout.state == RolloutState::Paused))[..] {
@@ -121,10 +112,9 @@ async fn resume_found(
             }
         }
         [one] => which::only(which, one),
-        several => {
-            let (others, _) = boards::to_resume(several, *acknowledge);
+        _ => {
             let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
-            return transition_all(client, output, which, &others, (steps, "resumed")).await;
+            return transition_all(client, output, which, &resumed, (steps, "resumed")).await;
         }
     };
     let (_, release) = resolve(client, which).await?;

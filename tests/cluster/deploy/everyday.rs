@@ -169,6 +169,7 @@ async fn diff_counts_the_named_product_and_says_that_devices_are_left_out() {
     std::fs::write(&freeze, "{kind: hold, id: h, product: app, hold: freeze, scope: {product: app}}").expect("it is writable");
     let (_, stderr) = site.run(&format!("diff -f {} --devices --product app", freeze.display()), 0).await;
     assert_has(&stderr, &[" of 1 devices are offered", "only registered devices are counted, but 5 are known"]);
+    assert_has(&site.run(&format!("diff -f {} --devices --product ap", freeze.display()), 2).await.1, &["no product ap"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -63,6 +63,9 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     let mut known = 0;
     match fleet.devices.as_ref().and_then(Option::as_ref) {
         Some(path) => devices::read(path, fleet.encoding.as_deref(), &defaults, &mut each)?,
+        None if let Some(unknown) = fleet.product.as_ref().filter(|id| !defaults.names.products.contains_key(*id)) => {
+            return Err(Failure::usage(format!("--product: there is no product {unknown}")));
+        }
         None => {
             let is_changed = |id: &ProductId| before.catalog().product_root(Some(id)) != after.catalog().product_root(Some(id));
             let is_included = |id: &ProductId| match &fleet.product {
@@ -80,7 +83,9 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
         show(output, &comparison, now, exported.config_version);
     }
     if known > comparison.devices {
-        note(format!("warning: only registered devices are counted, but {known} are known; list them with --devices=FILE"));
+        note(format!(
+            "warning: only registered devices are counted, but {known} are known; list them with their releases in --devices=FILE"
+        ));
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::health::facts::VERSION_ATTRIBUTE;
-use crate::held_mark::CHECK_QUERY;
+use crate::held_mark::{CHECK_QUERY, OUTAGE};
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, SIGHTING_LAG, WINDOWED_SLICE};
@@ -20,8 +20,6 @@ use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
-
-const OUTAGE: &str = "possible outage: devices have stopped checking, also those that are not updating";
 
 /// Why a rollout is held.
 pub(crate) struct Finding {
@@ -232,13 +230,6 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     Finding { held: Held { cause, message }, suspicion }
 }
 
-/// The slice that [`describe`] has named. A hold is stored and sent as that text alone.
-pub(crate) fn slice_of(held: &Held) -> Option<&str> {
-    let (_place, finding) = held.message.rsplit_once(" known device")?.0.split_once(": ")?;
-    let (finding, _known) = finding.rsplit_once(" (")?;
-    Some(finding.strip_suffix(OUTAGE).unwrap_or(finding).rsplit_once(": ")?.0)
-}
-
 /// The arguments that show a release's outcomes, with the slice in rows of its own.
 pub(crate) fn outcomes_command(release: &str, slice: Option<&str>) -> String {
     let slice = slice.filter(|slice| ![PREVIOUS_RELEASE, WINDOWED_SLICE].iter().any(|it| slice.starts_with(it)));
@@ -261,7 +252,7 @@ mod tests {
             for problem in [OUTAGE, adaptive::NONE_FINISHED] {
                 let prefix = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
                 let message = format!("stage all: {prefix}{problem} (9 known devices; 1 failed (1 rolled back)). Investigate");
-                assert_eq!(slice_of(&Held { cause: HeldCause::NoReports, message }), slice);
+                assert_eq!(crate::held_mark::slice_of(&Held { cause: HeldCause::NoReports, message }), slice);
             }
         }
     }

@@ -272,7 +272,7 @@ impl Status<'_> {
 
     /// The slice that holds the rollout, if one does.
     fn held_slice(&self) -> Option<&str> {
-        crate::held::slice_of(self.held.as_ref()?)
+        crate::held_mark::slice_of(self.held.as_ref()?)
     }
 
     /// The condition that decides the state.

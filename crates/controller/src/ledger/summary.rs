@@ -12,10 +12,10 @@ use crate::adaptive::{Membership, Regularity, Scope, Standing, WeakProof};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
-use crate::held_mark::LOST_PROVEN;
+use crate::held_mark::{LOST_PROVEN, slice_of};
 use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
-use crate::{held, proven, silence};
+use crate::{proven, silence};
 
 pub(super) fn of(
     catalog: &Catalog,
@@ -252,7 +252,7 @@ impl Sums<'_> {
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
         let Summary { silence, contact, lost_proven, overdue_proven, baseline, hold, .. } = &mut self.summary;
-        let (labels, held) = (self.labels, hold.as_ref().map(held::slice_of));
+        let (labels, held) = (self.labels, hold.as_ref().map(slice_of));
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)

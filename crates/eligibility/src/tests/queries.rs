@@ -7,7 +7,7 @@ use tidegate_model::{Basis, Bundle, CatalogChange, Exposure, HoldKind, Object, P
 
 use crate::RequiredReleases::{self, Install, Pass};
 use crate::testing::{Dice, World, after, ask, plausible_world, release_id, request_parts, version};
-use crate::{FeedKind, Query, Reason, Request, Source, decide, decide_feed, decide_query};
+use crate::{FeedKind, Query, Reason, Request, Source, decide_feed, decide_query, decide_traced};
 
 /// r1 -> r2 -> r3, with the versions 1.0.0 to 3.0.0, all completed.
 fn chain() -> World {
@@ -142,8 +142,10 @@ proptest! {
         for _ in 0..20 {
             let parts = request_parts(dice);
             let request = Request { version: Some("1.0.0"), ..parts.request() };
-            let ordinary = decide(&snapshot, &request, parts.now);
-            if ordinary.reason != Reason::PositionUnknown {
+            let mut trace = Vec::new();
+            let ordinary = decide_traced(&snapshot, &request, parts.now, &mut trace);
+            // The reason does not tell: a device from another cohort is offered a revert without a position.
+            if trace.iter().any(|entry| matches!(entry, crate::Entry::Position { .. })) {
                 prop_assert_eq!(decide_query(&snapshot, &request, any_version(Pass), parts.now), ordinary);
             }
         }

@@ -1,7 +1,7 @@
 //! Builds a verified catalog from upstream messages, without I/O or a clock.
 //!
 //! Invariant: [`Replica::verified`] matches the root hashes that an upstream sent for its stamp, and stamps never decrease. An
-//! invalid message ends the stream and leaves the catalog unchanged; [`ReplicaError::recovery`] says how to continue.
+//! invalid message ends the stream and leaves the catalog unchanged; [`ReplicaError::needs_full_snapshot`] says how to continue.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -290,7 +290,7 @@ pub struct Fleet {
     /// Product of the registered devices to compare, or of those in FILE that specify none
     #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
-    /// Installed release of devices that specify none [default: what a registered device last reported]
+    /// Installed release of devices that specify none [default: what each device last reported]
     #[arg(long, value_name = "RELEASE")]
     pub on: Option<String>,
     /// Treat this draft as published in the comparison (repeatable)

@@ -1,29 +1,22 @@
 //! `--devices` of `diff` and `apply --dry-run`: how many devices would be offered what, before and after.
 
-use std::collections::BTreeMap;
-
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_check::CheckRequest;
-use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::eligibility::Snapshot;
-use tidegate_client::{Client, Consistency, DeviceFilter, Run};
+use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Command, DeviceKey, Object, ProductId, ReleaseId, Timestamp, Transition, Verb, version_of};
+use tidegate_model::{Command, Object, ProductId, ReleaseId, Timestamp, Transition, Verb};
 use tidegate_planning::comparison::{self, Decision, FleetComparison};
 
 use crate::cli::{Fleet, Output};
 use crate::exit::{Failure, Outcome};
 use crate::fleet::catalog::Names;
 use crate::fleet::devices::{self, Defaults};
+use crate::fleet::installed::{Installed, LOOKUPS_MAX};
 use crate::fleet::{DEVICES_MAX, PROGRESS_DEVICES};
 use crate::manifests::Manifests;
 use crate::output::{columns, map, note, number, print, text};
 use crate::time::parse_instant;
 use crate::{lookup, time};
-
-/// Up to this many registered devices are read one by one, because a listing also reads all unregistered ones.
-const LOOKUPS_MAX: usize = 2_000;
-const LOOKUPS_IN_FLIGHT_MAX: usize = 32;
 
 /// Whether `--devices` is set. Without it, only table output compares, and only the registered devices of the changed products.
 pub fn is_requested(fleet: &Fleet) -> bool {
@@ -49,17 +42,20 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     let (before, after) = comparison::snapshots(&exported.value, exported.config_version, Command::Batch(commands), wall)
         .map_err(|error| Failure::Refused(error.to_string()))?;
 
-    let mut comparison = FleetComparison::default();
-    let mut each = |device: CheckRequest| {
-        comparison.add(&before, &after, &device, None, now);
-        if comparison.devices.is_multiple_of(PROGRESS_DEVICES) {
-            note(format!("{} devices", comparison.devices));
-        }
-    };
     let names = Names::of(before.catalog().objects().chain(after.catalog().objects()));
     let only_product = names.products.keys().next().filter(|_| names.products.len() == 1);
     let product = fleet.product.as_ref().or(only_product).cloned();
     let defaults = Defaults { product, release: fleet.on.clone(), names };
+    let mut comparer = Comparer {
+        client,
+        before: &before,
+        after: &after,
+        now,
+        batch: Vec::new(),
+        installed: Installed::default(),
+        counts: FleetComparison::default(),
+    };
+    let mut each = |device| comparer.add(device);
     let mut known = 0;
     match fleet.devices.as_ref().and_then(Option::as_ref) {
         Some(path) => devices::read(path, fleet.encoding.as_deref(), &defaults, &mut each)?,
@@ -72,20 +68,20 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
                 Some(named) => id.as_str() == named,
                 None => is_requested(fleet) || is_changed(id),
             };
-            registered(client, &before, &defaults, is_included, &mut each).await?;
+            registered(&before, &defaults, is_included, &mut each)?;
             for product in before.catalog().products().keys().filter(|id| is_included(id)) {
                 known +=
                     lookup::installed_versions(client, product).await.into_iter().flatten().map(|it| it.devices).sum::<u64>();
             }
         }
     }
+    comparer.flush().await;
+    let comparison = comparer.counts;
     if is_requested(fleet) || comparison.devices > 0 {
         show(output, &comparison, now, exported.config_version);
     }
     if known > comparison.devices {
-        note(format!(
-            "warning: only registered devices are counted, but {known} are known; list them with their releases in --devices=FILE"
-        ));
+        note(format!("warning: only registered devices are counted, but {known} are known; list the others in --devices=FILE"));
     }
     Ok(())
 }
@@ -103,8 +99,7 @@ fn commands(manifests: &Manifests, fleet: &Fleet) -> Outcome<Vec<Command>> {
 }
 
 /// Calls `each` with a check request for every registered device of the included products.
-async fn registered(
-    client: &Client,
+fn registered(
     before: &Snapshot,
     defaults: &Defaults,
     is_included: impl Fn(&ProductId) -> bool,
@@ -117,39 +112,42 @@ async fn registered(
     if u64::try_from(records.len()).unwrap_or(u64::MAX) > DEVICES_MAX {
         return Err(Failure::usage(format!("--devices: {} registered devices exceed the limit of {DEVICES_MAX}", records.len())));
     }
-    let (mut listed, mut known) = (None, BTreeMap::new());
     for (product, record) in records.iter().filter(|(product, _)| is_included(product)) {
-        if defaults.release.is_none() && listed.replace(product) != Some(product) {
-            known = last_checks(client, product, before).await;
-        }
-        let KnownDevice { runs, mut attributes, .. } = known.remove(record.key()).unwrap_or_default();
-        attributes.extend(record.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())));
-        let runs = before.catalog().releases().get(runs.as_str()).map(|stored| &stored.body);
-        each(defaults.complete(CheckRequest {
-            product: product.to_string(),
-            device: Some(record.key().to_owned()),
-            release: runs.map(|release| release.id.to_string()),
-            bundle: runs.map(|release| release.bundle.to_string()),
-            version: runs.and_then(|release| version_of(before.catalog(), release)).map(ToString::to_string),
-            attributes: attributes.into_iter().collect(),
-            ..CheckRequest::default()
-        }));
+        let (product, device) = (product.to_string(), Some(record.key().to_owned()));
+        each(defaults.complete(CheckRequest { product, device, ..CheckRequest::default() }));
     }
     Ok(())
 }
 
-/// What the devices of a product reported last. The comparison goes on without that if the cluster cannot tell.
-async fn last_checks(client: &Client, product: &ProductId, before: &Snapshot) -> BTreeMap<String, KnownDevice> {
-    let own = before.catalog().records().iter().filter(|(of, _)| *of == product).take(LOOKUPS_MAX + 1);
-    let keys = Vec::from_iter(own.filter_map(|(_, record)| DeviceKey::new(record.key()).ok()));
-    let known = if keys.len() <= LOOKUPS_MAX {
-        let lookups = stream::iter(&keys).map(|key| client.known_device(product, key, Consistency::Linearizable));
-        lookups.buffered(LOOKUPS_IN_FLIGHT_MAX).try_collect().await
-    } else {
-        client.known_devices(product, &DeviceFilter::default(), DEVICES_MAX as usize, Consistency::Linearizable).await
-    };
-    let known = known.inspect_err(|error| note(format!("warning: cannot read what {product} runs; say it with --on: {error}")));
-    known.into_iter().flatten().filter(|it| it.registered).map(|it| (it.key.clone(), it)).collect()
+/// Compares devices in batches, so that those that name no installed software can be looked up together.
+struct Comparer<'a> {
+    client: &'a Client,
+    before: &'a Snapshot,
+    after: &'a Snapshot,
+    now: Timestamp,
+    batch: Vec<CheckRequest>,
+    installed: Installed,
+    counts: FleetComparison,
+}
+
+impl Comparer<'_> {
+    fn add(&mut self, device: CheckRequest) {
+        self.batch.push(device);
+        if self.batch.len() > LOOKUPS_MAX {
+            // Device lists are read by blocking code.
+            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(self.flush()));
+        }
+    }
+
+    async fn flush(&mut self) {
+        self.installed.complete(self.client, self.before.catalog(), &mut self.batch).await;
+        for device in self.batch.drain(..) {
+            self.counts.add(self.before, self.after, &device, None, self.now);
+            if self.counts.devices.is_multiple_of(PROGRESS_DEVICES) {
+                note(format!("{} devices", self.counts.devices));
+            }
+        }
+    }
 }
 
 fn show(output: Output, comparison: &FleetComparison, now: Timestamp, config_version: u64) {

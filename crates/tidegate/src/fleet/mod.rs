@@ -5,6 +5,7 @@ pub mod catalog;
 mod cells;
 mod columns;
 pub mod devices;
+pub mod installed;
 pub mod keys;
 mod rows;
 

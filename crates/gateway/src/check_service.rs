@@ -2,6 +2,7 @@
 
 use std::future::{Ready, ready};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either};
@@ -18,6 +19,9 @@ use crate::problem::Refusal;
 use crate::sightings::CheckOutcome;
 use crate::source::{PinnedSnapshot, SnapshotSource};
 
+/// At most one refused check in this time is passed on to be counted, so that a flood cannot displace the sightings of real devices.
+const REFUSAL_SAMPLE_MS: i64 = 100;
+
 /// A check that is decided, or waits for a fresher snapshot. Waiting is rare and boxed, because the future is moved several
 /// times.
 pub(crate) type CheckFuture<'a, T> = Either<Ready<Result<T, Refusal>>, BoxFuture<'a, Result<T, Refusal>>>;
@@ -29,6 +33,8 @@ pub(crate) struct CheckService {
     started_at: BootTime,
     jitter: Jitter,
     metrics: Metrics,
+    /// The last period of [`REFUSAL_SAMPLE_MS`] with a refused check.
+    refused_in: AtomicI64,
 }
 
 /// The data of `/readyz`, `/v1/snapshot` and `GetSnapshotInfo`.
@@ -44,7 +50,8 @@ pub(crate) struct SnapshotInfo {
 impl CheckService {
     pub(crate) fn new(source: Box<dyn SnapshotSource>, platform: &Platform, metrics: Metrics) -> Self {
         let clock = Arc::clone(&platform.clock);
-        Self { source, started_at: clock.boot(), clock, jitter: Jitter::new(platform.random.as_ref()), metrics }
+        let jitter = Jitter::new(platform.random.as_ref());
+        Self { source, started_at: clock.boot(), clock, jitter, metrics, refused_in: AtomicI64::new(0) }
     }
 
     pub(crate) fn source(&self) -> &dyn SnapshotSource {
@@ -111,7 +118,13 @@ impl CheckService {
         let borrowed = borrowed.as_request();
         let guard = self.source.current().ok_or_else(|| self.not_ready())?;
         let now = self.source.decision_now();
-        Rules::of(&*guard, now).admit_request(borrowed.product, borrowed.device, token)?;
+        if let Err(cause) = Rules::of(&*guard, now).admit_request(borrowed.product, borrowed.device, token) {
+            let period = now.as_millis() / REFUSAL_SAMPLE_MS;
+            if self.refused_in.swap(period, Ordering::Relaxed) != period {
+                self.source.record_sighting(guard.snapshot().catalog(), &borrowed, CheckOutcome::Waiting, token, now);
+            }
+            return Err(cause.into());
+        }
         then(guard.snapshot().catalog(), &tidegate_check::decide(&*guard, &borrowed, now, request.explain), &borrowed)
     }
 

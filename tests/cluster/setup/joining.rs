@@ -129,12 +129,14 @@ async fn joining_a_product_of_another_issuer_names_the_remedy() {
     let steps = r"
         $ tidegate credential add-issuer factory.key --generate --product app > /dev/null 2>&1
         $ start-agent m $(cat agent) --product app --run | grep warning
-        warning: service app has no device credential yet: [..]`tidegate credential enrol --product app --batch nodes --count 1 --secret-file nodes.token`[..]
+        warning: service app has no device credential yet: [..]`tidegate credential add-issuer --nodes --product app`[..]
         $ tidegate trust set --product app --device-identity all > /dev/null 2>&1
         $ start-agent m tidegate-agent join --product app
         error: JOIN_REFUSED: service app has no device credential yet: [..]no node is an issuer[..]
         ...
-        $ tidegate credential enrol --product app --batch nodes --count 1 --secret-file nodes.token > /dev/null 2>&1
+        $ tidegate status app | grep 'valid device token' # retry
+          product app: [..]checks without a valid device token[..]Next: tidegate doctor
+        $ tidegate credential add-issuer --nodes --product app > /dev/null 2>&1
         $ start-agent m tidegate-agent join --product app > out && ! grep warning out";
     machines.run(steps).await;
 }

@@ -15,7 +15,7 @@ pub fn discards_summary(progress: &RolloutProgress) -> Option<String> {
 pub fn of_discards(total: &DiscardedReports) -> Finding {
     let DiscardedReports { product, release, unauthenticated, unauthenticated_checks: checks, last_device, .. } = total;
     let subject = if release.is_empty() { format!("product {product}") } else { format!("release {release}") };
-    let ignored = (*checks > 0).then(|| format!("checks without a valid device token, not counted: {checks}"));
+    let ignored = (*checks > 0).then(|| format!("checks without a valid device token, refused or not counted: {checks}"));
     let unproven = (total.unproven > 0).then(|| {
         format!("reports without a valid credential, counted while device identity is only observed: {}", total.unproven)
     });
@@ -24,7 +24,7 @@ pub fn of_discards(total: &DiscardedReports) -> Finding {
     let advice = if !total.last_cause.is_empty() {
         &total.last_cause
     } else if unauthenticated + checks + total.unproven > 0 {
-        "make the devices send their token (agent: --device-token-file; a joined agent gets one after `tidegate credential enrol`), and upgrade their edges"
+        "make the devices send their token (agent: --device-token-file; joined agents: `tidegate credential add-issuer --nodes`), and upgrade their edges"
     } else {
         "switch the devices off, or set their state to active"
     };

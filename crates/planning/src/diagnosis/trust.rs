@@ -64,7 +64,7 @@ pub fn of_trust(
     warn(
         "enrolment",
         "no node is an issuer",
-        "create a new token with `tidegate credential enrol`",
+        "tidegate credential add-issuer --nodes --product P",
         stuck.map(|(id, _)| id.as_str()).collect(),
     );
     findings.extend(of_tokens(tokens).into_iter().chain(of_reviewers(response, tokens, now)));

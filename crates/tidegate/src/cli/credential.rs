@@ -26,7 +26,11 @@ pub enum Credential {
     /// Accept the credentials that a key signs, or the certificates that a CA issues, e.g. that of a factory
     AddIssuer {
         /// File with an Ed25519 public or private key, or with the certificate of a CA in tls.device.client_ca (PEM)
-        file: PathBuf,
+        #[arg(required_unless_present = "nodes")]
+        file: Option<PathBuf>,
+        /// Accept the credentials that the nodes issue, as to joined agents
+        #[arg(long, conflicts_with_all = ["file", "generate"])]
+        nodes: bool,
         /// Product
         #[arg(long)]
         product: String,

@@ -49,7 +49,13 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
             }
             change_product(&client, product, ProductChange::CloseEnrolment(batch)).await
         }
-        Credential::AddIssuer { file, product, generate } => {
+        Credential::AddIssuer { file: None, product, .. } => {
+            let client = client()?;
+            let keys = client.trust(Some(&product_id(product)?), false).await?.node_keys;
+            let keys = BTreeSet::from_iter(keys.values().filter_map(|key| Some(PublicKey(key[..].try_into().ok()?))));
+            for_each(keys, async |key| change_product(&client, product, ProductChange::AddIssuer(*key)).await).await
+        }
+        Credential::AddIssuer { file: Some(file), product, generate, .. } => {
             if *generate && !file.exists() {
                 files::write_private(file, &SigningKey::generate(|seed| OsRandom.fill(seed)).1)?;
                 note(format!("created {}", file.display()));
@@ -91,11 +97,11 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
     }
 }
 
-/// Under review, every product gets its proposal in one run.
-async fn for_each(products: Vec<ProductId>, change: impl AsyncFn(&ProductId) -> Outcome) -> Outcome {
+/// Under review, every item gets its proposal in one run.
+async fn for_each<T>(items: impl IntoIterator<Item = T>, change: impl AsyncFn(&T) -> Outcome) -> Outcome {
     let mut outcome = Ok(());
-    for product in &products {
-        match change(product).await {
+    for item in items {
+        match change(&item).await {
             Err(proposal @ Failure::AwaitsReview(..)) => {
                 if let Err(Failure::AwaitsReview(_, earlier)) = std::mem::replace(&mut outcome, Err(proposal)) {
                     note(earlier);

@@ -30,6 +30,8 @@ const ATTENTION_MAX: usize = 20;
 const SCANNED_DEVICES_MAX: u64 = 100_000;
 /// Rollbacks of one product whose devices are counted. Each count scans its fleet.
 const ROLLBACK_SCANS_MAX: usize = 3;
+/// Devices without a credential need attention for this long after their last request.
+const DISCARDS_RECENT_MS: i64 = 3_600_000;
 const BAR_WIDTH: usize = 20;
 
 #[derive(Default)]
@@ -78,14 +80,21 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
     Ok(())
 }
 
-/// The alarms, and the open reviews of one product or of all. A token for one product may not read these.
+/// The alarms, and the unauthenticated devices and open reviews of one product or of all. A token for one product may not read these.
 async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String>, Vec<String>) {
     let (status, proposals) = tokio::join!(client.cluster_status(), client.proposals());
     let open =
         proposals.unwrap_or_default().into_iter().filter(|it| ProposalState::parse(&it.state) == Some(ProposalState::Open));
     let own = open.filter(|it| product.is_none_or(|id| it.products.iter().any(|own| own == id.as_str())));
     let reviews = own.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
-    (status.iter().flat_map(diagnosis::alarms).collect(), reviews.collect())
+    let since_ms = time::now().as_millis() - DISCARDS_RECENT_MS;
+    let refused = status.iter().flat_map(|status| &status.discarded_reports).filter(|it| {
+        it.unauthenticated + it.unauthenticated_checks > 0
+            && it.last_at_ms > since_ms
+            && product.is_none_or(|id| id.as_str() == it.product)
+    });
+    let refused = refused.map(|it| format!("{}. Next: tidegate doctor", diagnosis::of_discards(it).found));
+    (status.iter().flat_map(diagnosis::alarms).collect(), refused.chain(reviews).collect())
 }
 
 async fn of_product(client: &Client, output: Output, product: &ProductId) -> Outcome<Report> {

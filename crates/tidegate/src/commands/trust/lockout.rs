@@ -58,5 +58,8 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
         if refused > 0 { "warning: " } else { "" },
         plural(known, "known device")
     ));
+    if refused > 0 && value.is_empty() {
+        note("to migrate them first, set `observe`, and follow what `tidegate doctor` says about their reports");
+    }
     confirm::unless(is_confirmed || refused == 0, "Continue?")
 }

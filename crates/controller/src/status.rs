@@ -183,7 +183,8 @@ impl Statuses {
         let status = Status { conditions, ..status };
         let is_moving = status.state() == State::Running && !status.has(Cause::OutcomesInDoubt);
         let remaining = counters.and_then(|counters| counters.remaining).filter(|_| is_moving);
-        Status { estimated_finish: remaining.map(|remaining| self.now.plus(remaining)), ..status }
+        let continues_at = status.window_opens_at().filter(|_| status.has(Cause::TargetsBlocked)).unwrap_or(self.now);
+        Status { estimated_finish: remaining.map(|remaining| continues_at.plus(remaining)), ..status }
     }
 
     /// Whether its rollback has devices left, or has stopped and no newer release has been published for them.
@@ -268,6 +269,15 @@ impl Status<'_> {
     /// Whether a refused rollback has paused it, so that resuming it is not what the operator wants.
     fn is_paused_for_rollback(&self) -> bool {
         self.has(Cause::Paused) && self.release.rollout.reason == rollback::PAUSED_FOR_ROLLBACK
+    }
+
+    /// When the maintenance window of its conditions opens, if that is closed.
+    fn window_opens_at(&self) -> Option<Timestamp> {
+        let ObjectRef::Hold(id) = self.conditions.iter().find(|it| it.cause == Cause::Window)?.object.as_ref()? else {
+            return None;
+        };
+        let window = self.catalog.holds().get(id)?.body.window.as_ref()?;
+        tidegate_eligibility::window_open_from(window, self.as_of).filter(|at| *at > self.as_of)
     }
 
     /// The slice that holds the rollout, if one does.

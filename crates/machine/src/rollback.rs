@@ -104,8 +104,7 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         let is_permanent = is_recalled(catalog, &target.bundle) || is_withdrawn || target.dead_end;
         let stopped = if target.rollout.gate_failed { Refusal::Failing } else { Refusal::Stopped };
         // Resuming the copy of a paused release would change nothing.
-        let origin = copies_of_paused(catalog).into_iter().find(|(_, copies)| copies.contains(id)).map(|(origin, _)| origin);
-        let paused = origin.filter(|_| can_revert_to(catalog, target)).unwrap_or_else(|| id.clone());
+        let paused = history.paused_origins.get(id).filter(|_| can_revert_to(catalog, target)).unwrap_or(id).clone();
         return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { stopped(paused) });
     }
     if history.is_overtaken(target) && !history.was_open_to_targets(target) {
@@ -200,6 +199,13 @@ pub fn no_way_back(catalog: &Catalog, release: &Release) -> Option<Refusal> {
     Some(Refusal::NoWayBack { release: release.id.clone(), reason: mark.evidence.clone() })
 }
 
+/// The paused origin of each copy.
+#[must_use]
+pub fn paused_origins(catalog: &Catalog) -> BTreeMap<ReleaseId, ReleaseId> {
+    let origins = copies_of_paused(catalog).into_iter().rev();
+    origins.flat_map(|(origin, copies)| copies.into_iter().map(move |copy| (copy, origin.clone()))).collect()
+}
+
 /// The releases from which a path leads to one release.
 struct History<'c> {
     catalog: &'c Catalog,
@@ -207,7 +213,7 @@ struct History<'c> {
     /// The nearest first.
     earlier: Vec<&'c Release>,
     by_id: BTreeMap<&'c ReleaseId, &'c Release>,
-    paused_copies: BTreeSet<ReleaseId>,
+    paused_origins: BTreeMap<ReleaseId, ReleaseId>,
 }
 
 impl<'c> History<'c> {
@@ -223,7 +229,7 @@ impl<'c> History<'c> {
             earlier.extend(&level);
         }
         let by_id = earlier.iter().map(|other: &&Release| (&other.id, *other)).collect();
-        Self { catalog, release, earlier, by_id, paused_copies: copies_of_paused(catalog).into_values().flatten().collect() }
+        Self { catalog, release, earlier, by_id, paused_origins: paused_origins(catalog) }
     }
 
     fn find(&self, id: &ReleaseId) -> Option<&'c Release> {
@@ -239,7 +245,7 @@ impl<'c> History<'c> {
     }
 
     fn is_available(&self, other: &Release) -> bool {
-        can_revert_to(self.catalog, other) && !self.paused_copies.contains(&other.id)
+        can_revert_to(self.catalog, other) && !self.paused_origins.contains_key(&other.id)
     }
 
     /// Whether its stages still limit who gets it.

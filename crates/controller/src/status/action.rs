@@ -178,9 +178,6 @@ impl Status<'_> {
             Action::CheckHolds if self.has(Cause::Pinned) && !self.has(Cause::DevicesHeld) && !self.has(Cause::Window) => {
                 format!("get override --product {}", self.release.product)
             }
-            Action::CheckHolds if self.has(Cause::Window) && !self.has(Cause::DevicesHeld) => {
-                format!("status {}", self.release.product)
-            }
             Action::CheckHolds => format!("get hold --product {}", self.release.product),
             Action::CheckDevices => format!("device list --known --product {}", self.release.product),
             // The last report of a silent device is no failure.

@@ -29,7 +29,7 @@ impl Status<'_> {
             if self.is_offered() { cause.is_exception() } else { cause.stops_offers() || cause >= Cause::CopyNotReverted }
         };
         let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
-        let review = self.proposal.map(|id| format!("Change {id} awaits review."));
+        let review = self.proposal.map(|id| format!("Change {id} awaits review by someone other than its proposer."));
         let stale = |id| format!("Change {id} can no longer be approved, because devices cannot go back to its target.");
         let review = review.or(self.stale_rollback.map(stale));
         let no_rollback =
@@ -151,7 +151,10 @@ impl Status<'_> {
             Cause::Overtaken => format!("It continues behind {id}, until that has finished. Devices that skip it are not counted."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
-            Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),
+            Cause::Window => {
+                let opens = self.window_opens_at().map(|at| format!("; it opens {}", when(at))).unwrap_or_default();
+                format!("Devices with maintenance window {id} get it while that is open{opens}.")
+            }
             Cause::Pinned => format!("It is not offered to devices under override {id}{ends}."),
             Cause::Critical => "The devices for which it is critical skip its stages.".into(),
             Cause::NeedsUser => "Its install mode can leave the decision to a device's user.".into(),
@@ -191,13 +194,14 @@ impl Status<'_> {
     }
 
     /// The sentence for a paused or withdrawn rollout.
-    fn stop(&self, when: When<'_>) -> String {
+    fn stop(&self, format_time: When<'_>) -> String {
         let (rollout, because) = (&self.release.rollout, self.because());
         if rollout.state == RolloutState::Paused {
             let state = if rollout.gate_failed { "Stopped automatically" } else { "Paused" };
-            let since = rollout.paused_at.map(|at| format!(" {}", when(at))).unwrap_or_default();
+            let since = rollout.paused_at.map(|at| format!(" {}", format_time(at))).unwrap_or_default();
             let how = if rollout.gate_failed { " with --acknowledge" } else { "" };
-            return format!("{state}{since}{because}; it stays paused until you roll it back, deploy a fix, or resume it{how}.");
+            let options = if self.no_rollback().is_some() { "deploy a fix" } else { "roll it back, deploy a fix," };
+            return format!("{state}{since}{because}; it stays paused until you {options} or resume it{how}.");
         }
         match &rollout.revert_to {
             Some(to) if self.has(Cause::RollbackFailed) => {
@@ -223,7 +227,13 @@ impl Status<'_> {
                 let pin = self.conditions.iter().find(|condition| condition.cause == Cause::Pinned);
                 let except = pin.map(|pin| format!(", except those under override {}", self.object_id(pin))).unwrap_or_default();
                 let newer = if self.release.next.as_ref().is_some_and(|next| next != to) { " or a newer release" } else { "" };
-                format!("Withdrawn{because}; {devices} that installed it are offered {to}{newer} {when}{except}.")
+                let window = self
+                    .window_opens_at()
+                    .map(|at| format!(" Those with a closed maintenance window wait; it opens {}.", format_time(at)));
+                format!(
+                    "Withdrawn{because}; {devices} that installed it are offered {to}{newer} {when}{except}.{}",
+                    window.unwrap_or_default()
+                )
             }
             None if let Some(refusal) = rollback::no_way_back(self.catalog, self.release) => {
                 format!("Withdrawn{because}; devices that installed it keep it until they get a fix, because {refusal}.")

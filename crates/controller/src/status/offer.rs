@@ -68,8 +68,8 @@ fn revert_limits(inputs: &Statuses, status: &Status<'_>) -> Vec<Condition> {
         (continuous::has_stages(catalog, target) && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
     let missed = missed_by_revert(catalog, &release.id).pop();
     let missed = missed.map(|(_, cohort)| Cause::CopyNotReverted.by(ObjectRef::Cohort(release.product.clone(), cohort)));
-    let pinned = restrictions.into_iter().filter(|it| it.cause == Cause::Pinned);
-    pinned.chain(staged).chain(missed).chain(unsigned).chain(incomplete).collect()
+    let own = restrictions.into_iter().filter(|it| matches!(it.cause, Cause::Pinned | Cause::Window));
+    own.chain(staged).chain(missed).chain(unsigned).chain(incomplete).collect()
 }
 
 fn withdrawal(release: &Release) -> Condition {

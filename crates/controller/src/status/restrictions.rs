@@ -49,9 +49,7 @@ impl Restrictions {
             keep_longest(product.holds.entry(bundle).or_default(), (cohort, condition.cause), condition);
         }
         index.add_overrides(catalog, health, now);
-        for (origin, copies) in tidegate_eligibility::copies_of_paused(catalog) {
-            index.paused_origins.extend(copies.into_iter().map(|copy| (copy, origin.clone())));
-        }
+        index.paused_origins = tidegate_machine::rollback::paused_origins(catalog);
         index.barriers = index.find_barriers(catalog);
         let freezes = Freezes::of(catalog, now);
         let recorded = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.frozen_since.is_some());

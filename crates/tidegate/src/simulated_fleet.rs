@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::device::v1::{CheckRequest, CheckResponse, InstallEvent, InstallEventKind};
 use tidegate_client::{Client, Error, Token};
+use tidegate_eligibility::Reason;
 use tidegate_model::ProductId;
 use tidegate_signing::{Claims, SigningKey};
 use tidegate_simulator::Group;
@@ -31,6 +32,8 @@ pub struct Device {
     pinned: Option<String>,
     fault: Option<Fault>,
     pub has_failed: bool,
+    /// Why its last check brought no offer.
+    pub reason: Option<String>,
     next_check_at: Instant,
     installs: Option<(String, Option<String>, Instant)>,
     reports: u64,
@@ -90,6 +93,7 @@ impl Device {
             pinned: None,
             fault,
             has_failed: false,
+            reason: None,
             next_check_at: Instant::now() + delay,
             installs: None,
             reports: 0,
@@ -111,6 +115,7 @@ impl Device {
             return Ok(events);
         }
         self.next_check_at = now + behaviour.ask_every;
+        self.reason = None;
         match client.check_as_device(&self.check_request(behaviour)).await {
             Ok(CheckResponse { eligible: true, target_release: Some(release), version, .. })
                 if self.runs.as_ref() != Some(&release) =>
@@ -123,7 +128,14 @@ impl Device {
                 (self.runs, self.pinned, self.version) = (None, bundle, version);
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
-            Ok(_) | Err(_) => {} // It has no offer, or retries at its next check.
+            Ok(CheckResponse { reason, .. }) => {
+                // Like an agent that has installed nothing, it then reports the oldest version.
+                if Reason::parse(&reason) == Some(Reason::PositionUnknown) && self.runs.is_none() {
+                    self.version.get_or_insert_with(|| "0".to_owned());
+                }
+                self.reason = Some(reason);
+            }
+            Err(_) => {} // It retries at its next check.
         }
         Ok(events)
     }

@@ -76,6 +76,13 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
             break;
         }
     }
+    if let Some(reason) = devices
+        .iter()
+        .find_map(|it| it.reason.as_ref())
+        .filter(|_| devices.iter().all(|it| it.runs == arguments.on && !it.has_failed))
+    {
+        note(format!("no device has installed a release; one was last told {reason}, see `tidegate explain {reason}`"));
+    }
     show(output, &devices, until.as_ref(), state);
     Ok(())
 }

@@ -153,10 +153,12 @@ async fn status_and_deploy_name_a_window_and_its_next_opening() {
     let waits = || async { (site.status().await["status"]["cause"] == "TARGETS_BLOCKED").then_some(()) };
     wait::until("the rollout waits for the window", TIMEOUT, waits).await;
     assert_has(&site.run("status", 0).await.0, &["it opens next at 2", "-02-29T00:00:00", "Nothing needs attention"]);
-    assert_eq!(site.status().await["status"]["command"], "tidegate status app");
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["while that is open; it opens at 2", "-02-29T00:00:00"]);
     assert_has(&site.run(&format!("{DEPLOY} --for 1ms"), 5).await.1, &["it opens next at 2"]);
     site.run("promote app --full --reason urgent", 0).await;
     assert_has(&site.run("status", 0).await.0, &["it opens next at 2"]);
+    site.run("rollback app --no-wait", 0).await;
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["closed maintenance window wait; it opens at 2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,8 +182,49 @@ async fn resume_names_the_boards_that_stay_paused() {
         site.run(&format!("deploy {},board={board} --product app --version {version} --no-wait", file.display()), 0).await;
     }
     site.run("pause app --version 2.0.0", 0).await;
+    assert_has(&site.run("pause app --version 2.0.0", 0).await.1, &["nothing was changed"]);
     assert_has(&site.run("resume app", 0).await.1, &["these stay paused: app-2.0.0"]);
     assert!(!site.run("resume app --version 2.0.0", 0).await.1.contains("warning"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resume_names_the_paused_target_of_a_rollback() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("rollback app --no-wait", 0).await;
+    site.run("pause app --version 1.0.0", 0).await;
+    assert_has(&site.run("resume app", 1).await.1, &["these stay paused: app-1.0.0", "app-2.0.0 is withdrawn"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn simulated_devices_without_a_release_install_the_first_one() {
+    let site = Site::start("").await;
+    let simulate = "device simulate --product app --devices 3 --ask-every 100ms --install-in 10ms";
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("pause app", 0).await;
+    assert_has(&site.run(&format!("{simulate} --on app-1.0.0 --for 2s"), 0).await.1, &["no device has installed", "PAUSED"]);
+    site.run("deploy FILE --product new --version 1.0.0 --no-wait", 0).await;
+    site.run("promote new --full --reason test", 0).await;
+    let has_installed = || async {
+        site.run(&format!("{} --for 1s -o json", simulate.replace("app", "new")), 0).await.0.contains("new-1.0.0").then_some(())
+    };
+    wait::until("a device installs it", TIMEOUT, has_installed).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diff_looks_up_the_releases_of_a_short_or_long_list_of_keys() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    let [manifest, list] = ["change.yaml", "list.csv"].map(|name| site.cluster.folder.path().join(name));
+    std::fs::write(&manifest, "{kind: cohort, id: beta, product: app}").expect("it is writable");
+    for unknown in [1, 4_500] {
+        let keys = String::from_iter((0..unknown).map(|number| format!("u{number}\n")));
+        std::fs::write(&list, format!("device\nd1\n{keys}d2\n")).expect("it is writable");
+        let (out, _) = site.run(&format!("diff -f {} --devices={}", manifest.display(), list.display()), 0).await;
+        let count =
+            |reason| out.lines().find(|line| line.contains(reason)).and_then(|line| line.split_whitespace().last()?.parse().ok());
+        assert_eq!((count("UP_TO_DATE"), count("POSITION_UNKNOWN")), (Some(2), Some(unknown)), "{out}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

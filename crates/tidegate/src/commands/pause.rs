@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use tidegate_client::{Client, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, policy_of, version_of};
+use tidegate_model::{Catalog, Command, Invalid, Release, RolloutState, Transition, Verb, policy_of, version_of};
 use tidegate_planning::plural;
-use tidegate_planning::rollback::{boards, cohorts};
+use tidegate_planning::rollback::{Selection, boards, cohorts};
 
 use super::backup::abridged;
 use super::rollout::rollout;
@@ -19,57 +19,43 @@ use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
-    let which = &match &which::of_boards(client, which, Some(RolloutState::Active)).await?[..] {
-        [] => return pause_cohorts(client, output, which).await,
-        [one] => which::only(which, one),
-        several => {
+    let (selection, catalog) = which::read(client, which).await?;
+    let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), Some(RolloutState::Active));
+    let paused = match of_boards.map_err(Failure::usage)? {
+        Some(several) if several.len() > 1 => {
             let steps = |_: &Release| vec![Verb::Pause];
-            transition_all(client, output, which, &boards::to_pause(several), (steps, "paused")).await?;
-            warn_of_others(&which::catalog(client, &several[0].product).await?, several);
+            transition_all(client, output, which, &boards::to_pause(several.iter().copied()), (steps, "paused")).await?;
+            warn_of_others(&catalog, &several);
             return Ok(());
         }
+        Some(one) => one,
+        None => in_cohorts(&selection, &catalog).map_err(Failure::usage)?,
     };
-    pause_one(client, output, which).await
+    for release in &paused {
+        let mut on = transition_args(which, release);
+        on.request.request_id.take_if(|_| paused.len() > 1);
+        rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
+        warn_of_others(&catalog, &[release]);
+    }
+    Ok(())
 }
 
-/// If several cohorts match, it pauses those whose rollout is in progress.
-async fn pause_cohorts(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (catalog, found) = ambiguous(client, which).await?;
-    let open = cohorts::to_pause(&catalog, &found);
-    if open.is_empty() {
-        return pause_one(client, output, which).await;
+/// The release to pause. If several cohorts match, those whose rollout is in progress.
+fn in_cohorts<'c>(selection: &Selection, catalog: &'c Catalog) -> Result<Vec<&'c Release>, Invalid> {
+    let found = selection.matches(catalog)?;
+    let open = cohorts::to_pause(catalog, &found);
+    if found.len() == 1 || open.is_empty() {
+        return Ok(vec![selection.resolve(catalog)?]);
     }
-    for release in &open {
-        let mut only = which::only(which, release);
-        only.request.request_id.take_if(|_| open.len() > 1);
-        pause_one(client, output, &only).await?;
-    }
-    for Release { id, product, cohort, .. } in boards::to_pause(&found).into_iter().filter(|it| !open.contains(it)) {
+    for Release { id, product, cohort, .. } in boards::to_pause(found).into_iter().filter(|it| !open.contains(it)) {
         note(format!("{id} stays on offer; to stop it too: tidegate pause {product} --cohort {cohort}"));
     }
-    Ok(())
-}
-
-/// The product's objects, and the releases that match if there are several.
-async fn ambiguous(client: &Client, which: &Which) -> Outcome<(Catalog, Vec<Release>)> {
-    let selection = which::selection(which)?;
-    let catalog = which::catalog(client, &selection.product).await?;
-    let found = selection.matches(&catalog).map_err(Failure::usage)?;
-    let found = if found.len() > 1 { found.into_iter().cloned().collect() } else { Vec::new() };
-    Ok((catalog, found))
-}
-
-async fn pause_one(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (catalog, release) = resolve(client, which).await?;
-    let (on, repeat) = (transition_args(which, &release), IfNeeded { if_needed: true });
-    rollout(client, output, &Rollout::Pause { on, repeat }).await?;
-    warn_of_others(&catalog, &[release]);
-    Ok(())
+    Ok(open)
 }
 
 /// Names the older versions that a pause does not stop, and the rollbacks that it does.
-fn warn_of_others(catalog: &Catalog, paused: &[Release]) {
-    let is_beside = |it: &&Release| paused.iter().any(|own| it.cohort == own.cohort && it.id != own.id);
+fn warn_of_others(catalog: &Catalog, paused: &[&Release]) {
+    let is_beside = |it: &&Release| !paused.contains(it) && paused.iter().any(|own| it.cohort == own.cohort);
     let is_behind = |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &policy_of(catalog, &it.id));
     let behind = catalog.releases().values().map(|stored| &stored.body).filter(is_behind).filter(is_beside);
     // The releases of all boards share one version.
@@ -86,39 +72,38 @@ fn warn_of_others(catalog: &Catalog, paused: &[Release]) {
 }
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
-    let found = which::of_boards(client, which, Some(RolloutState::Paused)).await?;
-    let resumed = boards::to_resume(&found, *acknowledge).0;
-    if let Some(Release { product, .. }) = found.first() {
-        let catalog = which::catalog(client, product).await?;
-        let paused = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.state == RolloutState::Paused);
-        let ids = Vec::from_iter(paused.map(|it| &it.id).filter(|id| resumed.iter().all(|it| it.id != **id)));
+    let (selection, catalog) = which::read(client, which).await?;
+    let is_paused = |it: &&Release| it.rollout.state == RolloutState::Paused;
+    let name_others = |resumed: &[&Release]| {
+        let paused = catalog.releases().values().map(|stored| &stored.body).filter(is_paused);
+        let ids = Vec::from_iter(paused.filter(|it| !resumed.contains(it)).map(|it| &it.id));
         if !ids.is_empty() {
-            note(format!(
-                "warning: these stay paused: {}; resume one with --version, and --acknowledge if its gate has failed",
-                abridged(&ids)
-            ));
-        }
-    }
-    let which = &match &found[..] {
-        [] => {
-            let (_, found) = ambiguous(client, which).await?;
-            match Vec::from_iter(found.iter().filter(|it| it.rollout.state == RolloutState::Paused))[..] {
-                [paused] => which::only(which, paused),
-                [] if !found.is_empty() => {
-                    note(format!("nothing was changed: no cohort's newest release of {} is paused", which.product()));
-                    return Ok(());
-                }
-                _ => which.clone(), // There is one release, or the operator must choose.
-            }
-        }
-        [one] => which::only(which, one),
-        _ => {
-            let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
-            return transition_all(client, output, which, &resumed, (steps, "resumed")).await;
+            let how = "resume one with --version, and --acknowledge if its gate has failed";
+            note(format!("warning: these stay paused: {}; {how}", abridged(&ids)));
         }
     };
-    let (_, release) = resolve(client, which).await?;
-    let (on, repeat) = (transition_args(which, &release), IfNeeded { if_needed: true });
+    let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), Some(RolloutState::Paused));
+    let release = if let Some(found) = of_boards.map_err(Failure::usage)? {
+        let resumed = boards::to_resume(found.iter().copied(), *acknowledge).0;
+        name_others(&resumed);
+        let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
+        let [one] = found[..] else { return transition_all(client, output, which, &resumed, (steps, "resumed")).await };
+        one
+    } else {
+        let found = selection.matches(&catalog).map_err(Failure::usage)?;
+        let release = match Vec::from_iter(found.iter().copied().filter(is_paused))[..] {
+            [paused] if found.len() > 1 => paused,
+            [] if found.len() > 1 => {
+                name_others(&[]);
+                note(format!("nothing was changed: no cohort's newest release of {} is paused", which.product()));
+                return Ok(());
+            }
+            _ => selection.resolve(&catalog).map_err(Failure::usage)?, // There is one release, or the operator must choose.
+        };
+        name_others(&[release]);
+        release
+    };
+    let (on, repeat) = (transition_args(which, release), IfNeeded { if_needed: true });
     if release.rollout.state == RolloutState::RolledBack {
         let (release, product) = (&on.release, which.product());
         return Err(Failure::Refused(format!(
@@ -145,16 +130,12 @@ pub async fn transition_all(
     for batch in commands.chunks(BATCH_MAX) {
         apply::report(output, &client.submit(batch, &client.request_id(), Run::Commit).await?, false);
     }
-    note(format!("{done} {}", plural(releases.len(), "rollout")));
+    note(if releases.is_empty() {
+        "nothing was changed".to_owned()
+    } else {
+        format!("{done} {}", plural(releases.len(), "rollout"))
+    });
     Ok(())
-}
-
-/// The product's objects, and the release.
-async fn resolve(client: &Client, which: &Which) -> Outcome<(Catalog, Release)> {
-    let selection = which::selection(which)?;
-    let catalog = which::catalog(client, &selection.product).await?;
-    let release = selection.resolve(&catalog).map_err(Failure::usage)?.clone();
-    Ok((catalog, release))
 }
 
 /// The same flags for a command of `rollout`.

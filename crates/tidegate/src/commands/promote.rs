@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use tidegate_client::Client;
 use tidegate_client::admin::v1::DeployAction;
+use tidegate_client::{Client, Effect};
 use tidegate_model::{
     Catalog, CatalogChange, CohortId, Feature, Invalid, Object, Release, ReleaseId, RolloutState, Transition, Verb, board,
 };
@@ -33,8 +33,7 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
 
 /// `--full`. Boards that are stopped stay so.
 async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &Promote) -> Outcome {
-    let selection = which::selection(which)?;
-    let catalog = which::catalog(client, &selection.product).await?;
+    let (selection, catalog) = which::read(client, which).await?;
     let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), None).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| selection.resolve(&catalog).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
     let planned = releases.iter().map(|it| Ok((&it.id, promotion::to_all(&catalog, it, which.env.as_deref())?)));
@@ -76,8 +75,7 @@ fn check_stopped(releases: &[&Release]) -> Outcome {
 
 async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promote) -> Outcome {
     let Promote { which, supersede, .. } = arguments;
-    let selection = which::selection(which)?;
-    let catalog = which::catalog(client, &selection.product).await?;
+    let (selection, catalog) = which::read(client, which).await?;
     let sources = without_target(&catalog, promotion::target(&catalog, &selection.product, to));
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref(), None).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
@@ -159,7 +157,11 @@ async fn run(client: &Client, output: Output, intent: &Intent, arguments: &Promo
     // Each step is found again when the command is repeated, so it needs no request ID.
     let done = operation::commit(client, intent, &RequestId { request_id: None }).await?.map_err(operation::failure)?;
     done.print_notices(&preview.plan.notices);
-    apply::report(output, &done.written, false);
+    if output == Output::Table && done.written.objects.iter().all(|it| it.effect == Effect::Unchanged) {
+        note("it is promoted already; nothing was changed");
+    } else {
+        apply::report(output, &done.written, false);
+    }
     if is_one_new {
         let release = ReleaseId::new(&done.plan.release).map_err(anyhow::Error::new)?;
         note(reach_summary(client, &release).await);

@@ -28,10 +28,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let only = |release| Rollback { which: which::only(&arguments.which, release), ..arguments.clone() };
-    match &which::of_boards(client, &arguments.which, None).await?[..] {
-        [] => one(client, output, arguments).await,
-        [release] => one(client, output, &only(release)).await,
-        several => of_boards(client, output, arguments, several.iter().map(only).collect()).await,
+    let (selection, catalog) = which::read(client, &arguments.which).await?;
+    let boards = selection.resolve_boards(&catalog, arguments.which.board.as_deref(), None).map_err(Failure::usage)?;
+    match boards.unwrap_or_default()[..] {
+        [] => one(client, output, arguments, false).await,
+        [release] => one(client, output, &only(release), false).await,
+        ref several => of_boards(client, output, arguments, several.iter().copied().map(only).collect()).await,
     }
 }
 
@@ -42,7 +44,7 @@ async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut bo
     let (mut outcome, mut changes) = (Ok(()), Vec::new());
     for board in &mut boards {
         (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);
-        match one(client, output, board).await {
+        match one(client, output, board, false).await {
             Err(Failure::AwaitsReview(id, _)) => changes.push(id),
             result => keep_refusal(&mut outcome, result)?,
         }
@@ -61,7 +63,7 @@ async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut bo
     }
     for board in boards.iter_mut().filter(|_| waits) {
         board.no_wait = false;
-        keep_refusal(&mut outcome, one(client, output, board).await)?;
+        keep_refusal(&mut outcome, one(client, output, board, true).await)?;
     }
     outcome
 }
@@ -79,14 +81,19 @@ fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
     }
 }
 
-async fn one(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
+/// `is_described` if this command has printed the plan before.
+async fn one(client: &Client, output: Output, arguments: &Rollback, is_described: bool) -> Outcome {
     let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let bake = arguments.bake.as_deref().map(|text| time::duration("--bake", text)).transpose()?;
     let mut request = request(arguments);
     let is_asked = !arguments.yes && confirm::is_interactive();
     // Counting a large fleet takes a moment, which only a person who is asked has.
     let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
-    describe(&plan, arguments.dry_run || is_asked);
+    if is_described {
+        note(format!("following the rollback of {}", plan.release));
+    } else {
+        describe(&plan, arguments.dry_run || is_asked);
+    }
     let target = plan.target.clone().unwrap_or_default();
     if plan.is_in_effect && request.version.is_none() {
         require_no_failing(client, &plan.release, &target).await?;

@@ -100,7 +100,7 @@ impl Planned {
             return note("warning: the node cannot count the matching devices");
         };
         let details = [
-            (matching.saturating_sub(*targets), "cannot take this release"),
+            (matching.saturating_sub(*targets), "already run this version or cannot take it"),
             (*blocked, "must wait for a hold, window, override or revert"),
         ];
         let details = details.into_iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("; {count} {state}"));

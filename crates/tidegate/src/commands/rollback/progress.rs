@@ -85,19 +85,27 @@ impl Progress {
                 Some(Return::Failed) => {
                     let own = own_target(client, target, key).await;
                     let target = own.as_ref().map_or(target, ReleaseId::as_str);
-                    format!("{key} {why}. {}", failure_advice(client, target, key, reason, is_halted).await)
+                    format!("{why}. {}", failure_advice(client, target, key, reason, is_halted).await)
                 }
                 Some(Return::Blocked) if Reason::parse(reason) == Some(Reason::Withdrawn) => match is_halted {
-                    true => format!("{key} {why} while the rollback is stopped"),
+                    true => format!("{why} while the rollback is stopped"),
                     false => {
-                        format!("{key} {why}: {target} is stopped or held, or does not suit it; see `tidegate check --explain`")
+                        format!("{why}: {target} is stopped or held, or does not suit it; see `tidegate check --explain`")
                     }
                 },
-                Some(Return::Blocked) => format!("{key} {} ({reason})", Return::Blocked.obstacle_for(reason).unwrap_or(why)),
-                _ => format!("{key} {why}"),
+                Some(Return::Blocked) => format!("{} ({reason})", Return::Blocked.obstacle_for(reason).unwrap_or(why)),
+                _ => why.to_owned(),
             };
-            for line in join_all(devices.reasons.iter().take(NAMES_MAX).map(&line)).await {
-                note(format!("warning: {line}"));
+            let lines =
+                Vec::from_iter(devices.reasons.keys().zip(join_all(devices.reasons.iter().take(NAMES_MAX).map(&line)).await));
+            for same in lines.chunk_by(|(_, one), (_, other)| one == other) {
+                let others = String::from_iter(same[1..].iter().map(|(key, _)| format!(" {key}")));
+                note(format!(
+                    "warning: {} {}{}{others}",
+                    same[0].0,
+                    same[0].1,
+                    if others.is_empty() { "" } else { "; likewise" }
+                ));
             }
             if let Some(more) = devices.count.checked_sub(NAMES_MAX as u64).filter(|more| *more > 0) {
                 note(format!("warning: and {more} more; -o json lists the first 100"));

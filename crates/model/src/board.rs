@@ -33,6 +33,12 @@ pub fn split<'c, 'i>(catalog: &'c Catalog, product: &ProductId, cohort: &'i Coho
     Some((&catalog.cohorts().get(&(product.clone(), CohortId::new(parent).ok()?))?.body.id, board))
 }
 
+/// The cohort itself, or its parent if it is that of a board.
+#[must_use]
+pub fn without_board<'c>(catalog: &'c Catalog, product: &ProductId, cohort: &'c CohortId) -> &'c CohortId {
+    split(catalog, product, cohort).map_or(cohort, |(parent, _)| parent)
+}
+
 /// The cohort of the device's board below `parent`, as `find` looks it up by its ID. Allocates nothing.
 pub fn find_cohort<'a, T>(
     parent: &str,

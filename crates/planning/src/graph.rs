@@ -100,7 +100,7 @@ pub fn built_later<'c>(
 /// The published releases of all boards beside the target's, and of their parent. Empty unless the target is a board's cohort.
 pub(crate) fn of_all_boards<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Stored<Release>> {
     let Some((parent, _)) = &target.board else { return Vec::new() };
-    let is_beside = |it: &Release| board::split(catalog, &it.product, &it.cohort).map_or(&it.cohort, |(own, _)| own) == parent;
+    let is_beside = |it: &Release| board::without_board(catalog, &it.product, &it.cohort) == parent;
     let all = catalog.releases().values().map(|stored| &**stored);
     all.filter(|it| it.body.linked && it.body.product == target.product && is_beside(&it.body)).collect()
 }

@@ -36,7 +36,7 @@ pub fn lines<'c, S: Ord>(
     for release in releases.filter(|release| release.linked) {
         let (devices, is_open) = (devices(release), matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused));
         if devices > 0 || is_open || release.next.is_none() {
-            let cohort = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+            let cohort = board::without_board(catalog, &release.product, &release.cohort);
             let version = version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
             let line = lines.entry((cohort, version, state(release))).or_insert(Line {
                 cohort,
@@ -61,7 +61,7 @@ pub fn lines<'c, S: Ord>(
 /// Whether a version is above every published release of a cohort, so that its devices get none of them.
 pub fn is_ahead(catalog: &Catalog, product: &ProductId, cohort: &CohortId, version: &str) -> bool {
     let Some(scheme) = catalog.products().get(product).map(|stored| stored.body.version_scheme) else { return false };
-    let parent = |it: &'_ Release| board::split(catalog, product, &it.cohort).map_or(&it.cohort, |(parent, _)| parent) == cohort;
+    let parent = |it: &'_ Release| board::without_board(catalog, product, &it.cohort) == cohort;
     let mut own =
         catalog.releases().values().map(|stored| &stored.body).filter(|it| it.linked && it.product == *product && parent(it));
     own.all(|it| version_of(catalog, it).is_some_and(|own| tidegate_eligibility::is_newer(scheme, version, own.as_str())))

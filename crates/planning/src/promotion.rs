@@ -87,7 +87,7 @@ pub fn is_targeted(catalog: &Catalog, release: &Release) -> bool {
 
 /// The steps that offer an active release to all devices of its cohort, or only to those of `environment` if it shares the cohort.
 pub fn to_all(catalog: &Catalog, release: &Release, environment: Option<&str>) -> Result<Vec<Verb>, Invalid> {
-    let parent = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+    let parent = board::without_board(catalog, &release.product, &release.cohort);
     let rules = catalog.cohorts().get(&(release.product.clone(), parent.clone())).map_or(&[][..], |it| &it.body.rules);
     let Some(rule) = environment.map(environment::rule).filter(|rule| rules != std::slice::from_ref(rule)) else {
         return Ok(vec![Verb::Complete]);

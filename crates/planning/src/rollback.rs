@@ -228,8 +228,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
 
 fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {
     let (rule, policy) = (environment::rule(environment), policy_of(catalog, &release.id));
-    let parent =
-        tidegate_model::board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+    let parent = tidegate_model::board::without_board(catalog, &release.product, &release.cohort);
     let cohort = catalog.cohorts().get(&(release.product.clone(), parent.clone()));
     cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()])
         || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector))

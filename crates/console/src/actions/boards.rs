@@ -33,7 +33,7 @@ impl<'c> Version<'c> {
         if releases.is_empty() {
             return Err(RequestError::field("release", id.as_str(), "is in a cohort whose boards have no releases of their own"));
         }
-        let cohort = board::split(catalog, product, cohort).map_or(cohort, |(parent, _)| parent);
+        let cohort = board::without_board(catalog, product, cohort);
         let version = version_of(catalog, release).map_or(id.as_str(), |version| version.as_str());
         Ok(Self {
             releases,

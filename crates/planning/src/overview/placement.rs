@@ -22,7 +22,7 @@ impl<'c> Placement<'c> {
         let mut placement = Self::default();
         for ((cohort, runs), devices) in census {
             let Some(runs) = runs.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body) else { continue };
-            let parent = cohort.as_ref().map(|own| board::split(catalog, &runs.product, own).map_or(own, |(parent, _)| parent));
+            let parent = cohort.as_ref().map(|own| board::without_board(catalog, &runs.product, own));
             let release_in = |cohort: &'c CohortId| {
                 if runs.linked && runs.cohort == *cohort {
                     Some(&runs.id)

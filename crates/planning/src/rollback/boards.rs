@@ -9,7 +9,7 @@ use crate::graph;
 
 /// The releases of all boards that have the version of `release` in its cohort. Empty if boards have no releases of their own there.
 pub fn of_version<'c>(catalog: &'c Catalog, release: &Release) -> Result<Vec<&'c Release>, Invalid> {
-    let cohort = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+    let cohort = board::without_board(catalog, &release.product, &release.cohort);
     let version = version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
     let selection = Selection {
         product: release.product.clone(),
@@ -41,7 +41,7 @@ impl Selection {
         lagging: Option<RolloutState>,
     ) -> Result<Option<Vec<&'c Release>>, Invalid> {
         let split = |release: &'c Release| board::split(catalog, &self.product, &release.cohort);
-        let parent = |release: &'c Release| split(release).map_or(&release.cohort, |(parent, _)| parent);
+        let parent = |release: &'c Release| board::without_board(catalog, &self.product, &release.cohort);
         let cohort = self.cohort.clone().or_else(|| self.cohort_of_environment(catalog));
         let mut found: Vec<&Stored<Release>> = catalog.releases().values().map(|stored| &**stored).collect();
         found.retain(|it| it.body.linked && it.body.product == self.product && cohort.iter().all(|own| parent(&it.body) == own));

@@ -113,7 +113,7 @@ fn without_target(catalog: &Catalog, to: Option<&CohortId>) -> Catalog {
     let mut sources = catalog.clone();
     for stored in catalog.releases().values() {
         let Release { product, cohort, .. } = &stored.body;
-        if Some(board::split(catalog, product, cohort).map_or(cohort, |(parent, _)| parent)) == to {
+        if Some(board::without_board(catalog, product, cohort)) == to {
             sources.apply(&CatalogChange::Remove(Object::Release(stored.clone()).reference()));
         }
     }

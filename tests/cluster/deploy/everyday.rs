@@ -188,6 +188,26 @@ async fn resume_names_the_boards_that_stay_paused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_pause_stops_the_boards_of_all_cohorts_that_are_rolling_out() {
+    let site = Site::start("").await;
+    site.cluster.apply("[{kind: cohort, id: beta, product: app}, {kind: cohort, id: old, product: app}]").await;
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    for (cohort, version) in [("old", "1.5.0"), ("stable", "2.0.0"), ("beta", "3.0.0")] {
+        let files = format!("{file},board=pi {file},board=gw");
+        site.run(&format!("deploy {files} --product app --version {version} --cohort {cohort} --no-wait"), 0).await;
+    }
+    site.run("promote app --cohort old --full --reason test", 0).await;
+    for _ in 0..2 {
+        assert_has(&site.run("pause app", 0).await.1, &["stays on offer; to stop it too: tidegate pause app --cohort old"]);
+        let rows = status(&site).await.0;
+        for (version, state) in [("1.5.0", "COMPLETED"), ("2.0.0", "PAUSED"), ("3.0.0", "PAUSED")] {
+            let mut own = rows.iter().filter(|row| row.contains(version)).peekable();
+            assert!(own.peek().is_some() && own.all(|row| row.contains(state)), "{rows:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn resume_names_the_paused_target_of_a_rollback() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use tidegate_client::{Client, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Catalog, Command, Invalid, Release, RolloutState, Transition, Verb, policy_of, version_of};
+use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, board, policy_of, version_of};
 use tidegate_planning::plural;
-use tidegate_planning::rollback::{Selection, boards, cohorts};
+use tidegate_planning::rollback::{boards, cohorts};
 
 use super::backup::abridged;
 use super::rollout::rollout;
@@ -20,37 +20,24 @@ use crate::output::note;
 
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
     let (selection, catalog) = which::read(client, which).await?;
-    let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), Some(RolloutState::Active));
-    let paused = match of_boards.map_err(Failure::usage)? {
-        Some(several) if several.len() > 1 => {
-            let steps = |_: &Release| vec![Verb::Pause];
-            transition_all(client, output, which, &boards::to_pause(several.iter().copied()), (steps, "paused")).await?;
-            warn_of_others(&catalog, &several);
-            return Ok(());
+    let (paused, others) = selection.to_pause(&catalog, which.board.as_deref()).map_err(Failure::usage)?;
+    let cohort_of = |it: &Release| board::without_board(&catalog, &it.product, &it.cohort).clone();
+    if paused.len() > 1 && paused.iter().any(|it| cohort_of(it) != it.cohort) {
+        let steps = |_: &Release| vec![Verb::Pause];
+        transition_all(client, output, which, &boards::to_pause(paused.iter().copied()), (steps, "paused")).await?;
+    } else {
+        for release in &paused {
+            let mut on = transition_args(which, release);
+            on.request.request_id.take_if(|_| paused.len() > 1);
+            rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
         }
-        Some(one) => one,
-        None => in_cohorts(&selection, &catalog).map_err(Failure::usage)?,
-    };
-    for release in &paused {
-        let mut on = transition_args(which, release);
-        on.request.request_id.take_if(|_| paused.len() > 1);
-        rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
-        warn_of_others(&catalog, &[release]);
+    }
+    warn_of_others(&catalog, &paused);
+    for cohort in BTreeSet::from_iter(others.iter().map(|it| cohort_of(it))) {
+        let ids = abridged(&Vec::from_iter(others.iter().filter(|it| cohort_of(it) == cohort).map(|it| &it.id)));
+        note(format!("{ids} stays on offer; to stop it too: tidegate pause {} --cohort {cohort}", selection.product));
     }
     Ok(())
-}
-
-/// The release to pause. If several cohorts match, those whose rollout is in progress.
-fn in_cohorts<'c>(selection: &Selection, catalog: &'c Catalog) -> Result<Vec<&'c Release>, Invalid> {
-    let found = selection.matches(catalog)?;
-    let open = cohorts::to_pause(catalog, &found);
-    if found.len() == 1 || open.is_empty() {
-        return Ok(vec![selection.resolve(catalog)?]);
-    }
-    for Release { id, product, cohort, .. } in boards::to_pause(found).into_iter().filter(|it| !open.contains(it)) {
-        note(format!("{id} stays on offer; to stop it too: tidegate pause {product} --cohort {cohort}"));
-    }
-    Ok(open)
 }
 
 /// Names the older versions that a pause does not stop, and the rollbacks that it does.
@@ -59,15 +46,18 @@ fn warn_of_others(catalog: &Catalog, paused: &[&Release]) {
     let is_behind = |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &policy_of(catalog, &it.id));
     let behind = catalog.releases().values().map(|stored| &stored.body).filter(is_behind).filter(is_beside);
     // The releases of all boards share one version.
-    let name = |it: &Release| version_of(catalog, it).filter(|_| paused.len() > 1).map_or(it.id.to_string(), ToString::to_string);
+    let has_boards = paused.len() > 1 && paused.iter().any(|it| board::split(catalog, &it.product, &it.cohort).is_some());
+    let name = |it: &Release| version_of(catalog, it).filter(|_| has_boards).map_or(it.id.to_string(), ToString::to_string);
     for name in BTreeSet::from_iter(behind.map(name)) {
         note(format!(
             "warning: {name} is still rolling out; to stop it too: tidegate pause {} --version {name}",
             paused[0].product
         ));
     }
-    if let Some((returning, release)) = paused.iter().find_map(|it| Some((cohorts::returning_to(catalog, it)?, it))) {
-        note(format!("warning: the rollback of {} waits until you resume {}", returning.id, release.id));
+    let (returning, targets): (Vec<_>, Vec<_>) =
+        paused.iter().filter_map(|it| Some((&cohorts::returning_to(catalog, it)?.id, &it.id))).unzip();
+    if !returning.is_empty() {
+        note(format!("warning: the rollback of {} waits until you resume {}", abridged(&returning), abridged(&targets)));
     }
 }
 
@@ -77,8 +67,11 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
     let name_others = |resumed: &[&Release]| {
         let paused = catalog.releases().values().map(|stored| &stored.body).filter(is_paused);
         let ids = Vec::from_iter(paused.filter(|it| !resumed.contains(it)).map(|it| &it.id));
-        if !ids.is_empty() {
-            let how = "resume one with --version, and --acknowledge if its gate has failed";
+        if let Some(first) = ids.first() {
+            let how = format!(
+                "to resume one: tidegate resume {} --version {first}, with --acknowledge if its gate has failed",
+                selection.product
+            );
             note(format!("warning: these stay paused: {}; {how}", abridged(&ids)));
         }
     };

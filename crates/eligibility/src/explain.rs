@@ -73,7 +73,7 @@ impl Reason {
                 "the device reports a release, bundle or version that is known here, or no version and the cohort has an entry release"
             }
             Self::DeadEnd => "an override offers the device another bundle",
-            Self::Withdrawn => "a newer release is published, or the withdrawal names a release to go back to",
+            Self::Withdrawn => "a newer release is published, or, if the device runs the withdrawn one, a rollback sends it back",
             Self::NotAvailable => "the bundle's chunks are uploaded",
             Self::Recalled => "a release of another bundle is published",
             Self::Unsigned => "an accepted key signs the bundle",

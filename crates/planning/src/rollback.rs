@@ -123,7 +123,8 @@ fn window_notice(catalog: &Catalog, release: &Release) -> Option<String> {
         !matches!(&hold.scope, HoldScope::Cohort(held) if !environment::is_within(catalog, &release.product, &release.cohort, held))
     });
     let (first, others) = (windows.next()?, if windows.next().is_some() { "; there are others" } else { "" });
-    Some(format!("maintenance window {} covers {}, and a rollback waits for it{others}", first.id, crate::holds::audience(first)))
+    let (audience, times) = (crate::holds::audience(first), crate::holds::describe(first.window.as_ref()?));
+    Some(format!("maintenance window {} covers {audience}, and a rollback waits for it: {times}{others}", first.id))
 }
 
 /// Plans the rollback of a release. If its devices cannot go back, the command only stops it.

@@ -63,7 +63,10 @@ pub fn find(head: &[u8], names: &Names) -> Result<Table, LineError> {
         }
     }
     let Some((_, separator, rows_before, line, cells)) = best else {
-        let rule = format!("no header row found: expected some of the columns {}, attr.NAME", FIELDS.join(", "));
+        let rule = format!(
+            "no header row found: expected some of the columns {}, attr.NAME; a list of keys needs `device` as its first line",
+            FIELDS.join(", ")
+        );
         return Err(broken.unwrap_or(LineError { line: 1, rule }));
     };
     let refuse = |rule| LineError { line, rule };

@@ -284,6 +284,8 @@ fn progress_tells_the_devices_that_are_on_their_way_from_those_that_cannot_go_ba
     checks(runner.at(80).reported(1..2, "r1", Failed), 0, "r1", None);
     assert_eq!(progress(&runner, "r2"), "BACK 1, PENDING 2, FAILED 1, BLOCKED 1");
     assert_eq!(progress(runner.at(HOUR), "r2"), "BACK 1, OFFLINE 1, FAILED 1, NOT_STARTED 1, BLOCKED 1");
+    let retry_within = returns(&runner, &["r2"])[&Return::NotStarted].retry_within;
+    assert!(retry_within > Span::ZERO, "its obstacle may have been removed since its last check");
 }
 
 #[test]

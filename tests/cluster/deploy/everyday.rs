@@ -213,6 +213,7 @@ async fn resume_names_the_paused_target_of_a_rollback() {
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     site.run("rollback app --no-wait", 0).await;
     site.run("pause app --version 1.0.0", 0).await;
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["app-1.0.0 is paused; resume that to continue"]);
     assert_has(&site.run("resume app", 1).await.1, &["these stay paused: app-1.0.0", "app-2.0.0 is withdrawn"]);
 }
 

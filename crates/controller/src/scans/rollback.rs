@@ -54,7 +54,7 @@ pub struct Returns {
     pub devices: u64,
     /// The first few, each with the reason code of its next check.
     pub named: Vec<(DeviceKey, Reason)>,
-    /// The time in which failed devices that are still offered the old version would retry; zero if there are none.
+    /// The time in which devices that are still offered the old version would retry it; zero if there are none.
     pub retry_within: Span,
 }
 
@@ -109,7 +109,9 @@ impl Return {
             }
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
             Self::Failed => Some("has failed on the old version, or refused it"),
-            Self::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
+            Self::NotStarted => {
+                Some("was offered the old version and has not begun; its updater may refuse a downgrade, or the signature")
+            }
             Self::Epoch => Some("has run a higher security epoch, so it needs a fix"),
             Self::Blocked => Some("is not offered the old version"),
         }
@@ -168,7 +170,7 @@ impl Scan for RollbackScan {
             counted.devices += 1;
             // A failed hawkBit action is repeated only under the product's `retry`.
             let may_retry = || product.retry.is_some() || !inputs.health.uses_ddi(&product.id, known.key);
-            if state == Return::Failed && reason.is_offer() && may_retry() {
+            if matches!(state, Return::Failed | Return::NotStarted) && reason.is_offer() && may_retry() {
                 let usual = known.seen.and_then(|seen| seen.checks?.cadence.usual());
                 let interval = usual.or(product.check_interval()).unwrap_or(POLL_INTERVAL_DEFAULT);
                 counted.retry_within = counted.retry_within.max(interval.times(ROLLBACK_RETRY_CHECKS).min(self.subject.patience));

@@ -211,9 +211,9 @@ impl Status<'_> {
                 )
             }
             Some(to) if self.has(Cause::RevertBlocked) => {
-                format!(
-                    "Withdrawn{because}; devices that installed it keep it, because its revert target {to} cannot be offered."
-                )
+                let is_paused = self.catalog.releases().get(to).is_some_and(|it| it.body.rollout.state == RolloutState::Paused);
+                let why = if is_paused { "is paused; resume that to continue the rollback" } else { "cannot be offered" };
+                format!("Withdrawn{because}; devices that installed it keep it, because its revert target {to} {why}.")
             }
             Some(to) => {
                 let share = Some(rollout.revert_share).filter(|share| *share != Ppm::EVERYBODY);

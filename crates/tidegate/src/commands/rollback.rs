@@ -279,7 +279,7 @@ async fn follow(
             if retries_end.is_none() && !within.is_zero() {
                 progress.name_devices(client, target, false).await;
                 *named = progress.to_string();
-                note(format!("waiting up to {} for failed devices to retry", Span::from_secs(within.as_secs().max(1))));
+                note(format!("waiting up to {} for these devices to retry", Span::from_secs(within.as_secs().max(1))));
             }
             if progress.outcome().is_ok() && bake > Span::ZERO {
                 let since = baking_since.get_or_insert_with(|| {

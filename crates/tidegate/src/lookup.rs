@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use tidegate_client::admin::v1::VersionCount;
 use tidegate_client::{Client, Consistency, Error};
-use tidegate_model::{Catalog, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody};
+use tidegate_model::{Catalog, DeviceKey, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody};
 use tidegate_planning::comparison::catalog_of;
+use tidegate_proto::storage::v1::DiscardedReports;
 
 use crate::exit::Outcome;
 
@@ -50,6 +51,14 @@ pub async fn catalog(client: &Client, product: &ProductId) -> Outcome<(Catalog, 
 /// Device counts per installed release; empty if the product does not exist.
 pub async fn installed_versions(client: &Client, product: &ProductId) -> Outcome<Vec<VersionCount>> {
     Ok(optional(client.versions(product, None, None, Consistency::Linearizable).await)?.unwrap_or_default().now)
+}
+
+/// Whether only checks were discarded, and the device that sent the latest has been admitted since. Reads from one node.
+pub async fn has_recovered(client: &Client, total: &DiscardedReports) -> bool {
+    let (Ok(product), Ok(key)) = (ProductId::new(&total.product), DeviceKey::new(&total.last_device)) else { return false };
+    total.unauthenticated_checks > 0
+        && total.unauthenticated + total.decommissioned == 0
+        && client.known_device(&product, &key, Consistency::Local).await.is_ok_and(|it| it.seen_at_ms > Some(total.last_at_ms))
 }
 
 /// Turns `NOT_FOUND` into `None`.

@@ -138,7 +138,8 @@ async fn joining_a_product_of_another_issuer_names_the_remedy() {
         $ tidegate status app | grep 'valid device token' # retry
           product app: [..]checks without a valid device token[..]Next: tidegate doctor
         $ tidegate credential add-issuer --nodes --product app > /dev/null 2>&1
-        $ start-agent m tidegate-agent join --product app > out && ! grep warning out";
+        $ start-agent m tidegate-agent join --product app > out && ! grep warning out
+        $ tidegate doctor | grep -q 'has been admitted since' && ! tidegate status app | grep 'valid device token' # retry";
     machines.run(steps).await;
 }
 

@@ -24,7 +24,9 @@ pub fn of_discards(total: &DiscardedReports) -> Finding {
     let advice = if !total.last_cause.is_empty() {
         &total.last_cause
     } else if unauthenticated + checks + total.unproven > 0 {
-        "make the devices send their token (agent: --device-token-file; joined agents: `tidegate credential add-issuer --nodes --product P`), and upgrade their edges"
+        &format!(
+            "make the devices send their token (agent: --device-token-file; joined agents: `tidegate credential add-issuer --nodes --product {product}`), and upgrade their edges"
+        )
     } else {
         "switch the devices off, or set their state to active"
     };

@@ -50,7 +50,14 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(context(global, client, &nodes));
             findings.extend(recovery_key(global));
             findings.extend(storage(client, &nodes).await);
-            findings.extend(status.discarded_reports.iter().map(of_discards));
+            for total in &status.discarded_reports {
+                let mut finding = of_discards(total);
+                if crate::lookup::has_recovered(client, total).await {
+                    "that device has been admitted since; this warning ends after a day without such requests"
+                        .clone_into(&mut finding.advice);
+                }
+                findings.push(finding);
+            }
             findings
                 .extend(failing_tasks(client, nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member)).await);
             findings.extend(client.clones().await.unwrap_or_default().iter().map(of_clone));

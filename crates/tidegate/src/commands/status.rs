@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
 use tidegate_client::{Client, Consistency};
 use tidegate_controller::scans::Census;
@@ -93,8 +93,9 @@ async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String
             && it.last_at_ms > since_ms
             && product.is_none_or(|id| id.as_str() == it.product)
     });
+    let refused = stream::iter(refused).filter(|it| lookup::has_recovered(client, it).map(|has_recovered| !has_recovered));
     let refused = refused.map(|it| format!("{}. Next: tidegate doctor", diagnosis::of_discards(it).found));
-    (status.iter().flat_map(diagnosis::alarms).collect(), refused.chain(reviews).collect())
+    (status.iter().flat_map(diagnosis::alarms).collect(), refused.chain(stream::iter(reviews)).collect().await)
 }
 
 async fn of_product(client: &Client, output: Output, product: &ProductId) -> Outcome<Report> {

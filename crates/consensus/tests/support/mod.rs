@@ -5,6 +5,8 @@
 
 pub mod disks;
 pub mod ledger;
+#[path = "../../../../tests/harness/ports.rs"]
+mod ports;
 pub mod wires;
 
 use std::collections::BTreeMap;
@@ -175,7 +177,7 @@ impl Cluster {
     /// Starts a new node with an empty data directory.
     pub async fn add(&mut self, id: u64) {
         let dir = self.root.join(format!("node-{id}"));
-        let node = Node { id, dir, view: View::default(), service: None, port: 0 };
+        let node = Node { id, dir, view: View::default(), service: None, port: ports::free_address().port() };
         self.nodes.insert(id, node);
         self.start(id).await;
     }
@@ -197,7 +199,6 @@ impl Cluster {
         #[cfg(not(feature = "testing"))]
         let started = Service::start(settings, platform, ledger, echo);
         let service = started.await.unwrap();
-        node.port = service.local_addr().port();
         self.wires.name(id, node.port);
         node.service = Some(service);
     }

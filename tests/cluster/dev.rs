@@ -113,6 +113,19 @@ async fn dev_comes_up_and_its_suggestions_work_as_printed() {
     dev.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deployment_right_after_ready_prints_no_warning() {
+    let folder = tempfile::TempDir::new().expect("there is a temporary folder");
+    let dev = Dev::start(folder.path(), &["--agents", "20"]).await;
+    let deploy = dev.printed.iter().find(|line| line.ends_with("--version 2.0.0")).expect("it suggests a deployment");
+    let mut command = Command::new("sh");
+    let run =
+        command.args(["-c", &format!("{deploy} --no-wait")]).current_dir(folder.path()).output().await.expect("a shell starts");
+    let text = String::from_utf8_lossy(&run.stdout) + String::from_utf8_lossy(&run.stderr);
+    assert!(run.status.success() && text.contains("20 of 20 known devices") && !text.contains("warning"), "{text}");
+    dev.stop().await;
+}
+
 /// A second `tidegate dev` on the same ports fails with a hint and does not affect the first.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_cluster_at_the_same_ports_ends_and_writes_nothing_into_the_first() {

@@ -3,13 +3,14 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use clap::Parser;
 use tidegate_agent::agent::{self, Control};
 use tidegate_client::{Client, Run};
 use tidegate_manifest::Source;
-use tidegate_model::{Artifact, Document, PAYLOADS, Span, Spec};
+use tidegate_model::{Artifact, Document, PAYLOADS, ProductId, Span, Spec};
 use tidegate_planning::{plural, staging};
 use tidegate_platform::Platform;
 use tokio::sync::mpsc;
@@ -19,10 +20,12 @@ use super::ports::Ports;
 use crate::commands::upload;
 use crate::exit::Outcome;
 use crate::local_file::LocalFile;
+use crate::lookup;
 
 const MANIFESTS: &str = include_str!("../../sample/hello.yaml");
 /// The agents of the sample judge a version within two seconds.
 const BAKE: Span = Span::from_secs(5);
+const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(20);
 /// The sample service. It exits with its parent process. It prefers GNU tail, because each new `sleep` has another resident size,
 /// which looks like a leak within the sample's short bake.
 const SERVICE: &str =
@@ -79,6 +82,19 @@ pub async fn start(client: &Client, count: u16, directory: &Path, ports: Ports, 
         agents.push((nudge, task));
     }
     Ok(Agents(agents))
+}
+
+/// Waits for the first checks of the agents, because a deployment that matches no known device prints a warning.
+pub async fn until_known(client: &Client, count: u16) -> Outcome {
+    let (product, deadline) = (ProductId::new("hello").context("invalid sample product")?, Instant::now() + FIRST_CHECK_TIMEOUT);
+    while lookup::installed_versions(client, &product).await?.iter().map(|it| it.devices).sum::<u64>() < count.into() {
+        if Instant::now() >= deadline {
+            crate::output::note("warning: some agents have not checked for updates yet; see `tidegate status hello`");
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
 }
 
 impl Agents {

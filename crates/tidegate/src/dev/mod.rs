@@ -89,6 +89,7 @@ async fn ready(arguments: &Dev, ports: Ports, nodes: &mut [Node], agents: &mut O
     if arguments.agents > 0 {
         let client = client(ports, 1..=arguments.nodes)?;
         *agents = Some(agents::start(&client, arguments.agents, &arguments.data_dir, ports, arguments.nodes).await?);
+        agents::until_known(&client, arguments.agents).await?;
     }
     println!("console    http://{}/", ports.console(1));
     println!("ready");

@@ -40,7 +40,7 @@ fn missing(file: &HostedFile, checks: &CheckService) -> Refusal {
 }
 
 fn unavailable(checks: &CheckService, why: &str) -> Refusal {
-    Refusal::NotReady { why: Some(why.to_owned()), retry_after_s: checks.retry_soon_s() }
+    Refusal::Unavailable { why: why.to_owned(), retry_after_s: checks.retry_soon_s() }
 }
 
 /// The details may name the bucket, so they only go to the log.

@@ -96,7 +96,7 @@ impl Enroller {
 async fn issue(checks: &CheckService, trust: &ProductTrust, claims: Claims<'_>) -> HttpResult {
     let Some((issuer, signature)) = checks.source().sign(trust.issuers.iter().copied().collect(), claims.message()).await else {
         let why = format!("no node is an issuer; run `tidegate credential add-issuer --nodes --product {}`", claims.product);
-        return Err(Refusal::NotReady { why: Some(why), retry_after_s: checks.retry_soon_s() });
+        return Err(Refusal::Unavailable { why, retry_after_s: checks.retry_soon_s() });
     };
     let mut body = serde_json::json!({"device": claims.device, "credential": claims.with_signature(issuer, &signature)});
     if claims.product == MACHINES {

@@ -22,6 +22,9 @@ pub(crate) enum Refusal {
     UnknownProduct,
     #[error("{}", .why.as_ref().map_or("this node has no snapshot to decide on yet".to_owned(), |why| format!("this node is not ready: {why}")))]
     NotReady { why: Option<String>, retry_after_s: u64 },
+    /// The node is ready, but lacks something for this request.
+    #[error("{why}")]
+    Unavailable { why: String, retry_after_s: u64 },
     #[error("body must be <= {max} bytes")]
     BodyTooLarge { max: usize },
     #[error("Content-Encoding {coding:?} must be gzip, or omitted")]
@@ -60,7 +63,7 @@ impl Refusal {
             Self::InvalidRequest { .. } => ("INVALID_REQUEST", 400, Code::InvalidArgument, "invalid request"),
             Self::Unauthenticated(_) => ("UNAUTHENTICATED", 401, Code::Unauthenticated, "unauthenticated"),
             Self::UnknownProduct => ("UNKNOWN_PRODUCT", 404, Code::NotFound, "unknown product"),
-            Self::NotReady { .. } => ("NOT_READY", 503, Code::Unavailable, "not ready"),
+            Self::NotReady { .. } | Self::Unavailable { .. } => ("NOT_READY", 503, Code::Unavailable, "not ready"),
             Self::BodyTooLarge { .. } => ("BODY_TOO_LARGE", 413, Code::ResourceExhausted, "body too large"),
             Self::UnsupportedEncoding { .. } => ("UNSUPPORTED_ENCODING", 415, Code::InvalidArgument, "unsupported encoding"),
             Self::QueryTooLong { .. } => ("QUERY_TOO_LONG", 414, Code::InvalidArgument, "query too long"),
@@ -81,6 +84,7 @@ impl Refusal {
     fn retry_after_s(&self) -> Option<u64> {
         match self {
             Self::NotReady { retry_after_s, .. }
+            | Self::Unavailable { retry_after_s, .. }
             | Self::Overloaded { retry_after_s, .. }
             | Self::TooManyEvents { retry_after_s }
             | Self::QuotaFull { retry_after_s, .. }

@@ -92,8 +92,7 @@ impl Admin {
             }
             // A reviewer sees no keys in this change, so the caller must not choose them.
             TrustChange::Product { change: ProductChange::OpenEnrolment { issuers, .. }, .. } => {
-                *issuers =
-                    node.replica.node_keys().await.values().filter_map(|key| Some(PublicKey(key[..].try_into().ok()?))).collect();
+                *issuers = node.replica.node_keys().await.values().filter_map(PublicKey::from_bytes).collect();
             }
             // This node must know the proposal, to do the parts of its command that lie outside the catalog.
             TrustChange::Approve(_) => drop(node.replica.read_linearizable().await?),

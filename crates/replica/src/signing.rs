@@ -21,9 +21,8 @@ impl Replica {
     pub async fn sign(&self, keys: impl Iterator<Item = PublicKey>, message: &[u8]) -> Option<(PublicKey, Bytes)> {
         let keys = keys.map(|key| Bytes::copy_from_slice(&key.0)).collect();
         let request = SignQuestion { keys, message: Bytes::copy_from_slice(message) };
-        let signed = |SignAnswer { key, signature }| {
-            Some((PublicKey(key[..].try_into().ok()?), signature)).filter(|signed| !signed.1.is_empty())
-        };
+        let signed =
+            |SignAnswer { key, signature }| Some((PublicKey::from_bytes(key)?, signature)).filter(|signed| !signed.1.is_empty());
         match self.sign_locally(&request).await.ok().and_then(signed) {
             Some(signed) => Some(signed),
             None => self.ask_members(&request).await.into_values().find_map(signed),

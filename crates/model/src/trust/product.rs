@@ -53,6 +53,14 @@ named_enum! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PublicKey(pub [u8; 32]);
 
+impl PublicKey {
+    /// `None` for any other length, as for a node that has not returned its key.
+    #[must_use]
+    pub fn from_bytes(bytes: impl AsRef<[u8]>) -> Option<Self> {
+        bytes.as_ref().try_into().ok().map(Self)
+    }
+}
+
 impl fmt::Display for PublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Digest(self.0).fmt(f)

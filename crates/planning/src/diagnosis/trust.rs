@@ -127,8 +127,8 @@ fn of_tokens(tokens: &[TokenInfo]) -> Option<Finding> {
 }
 
 fn of_repository(product: &ProductId, repository: &Repository, response: &GetTrustResponse) -> Option<Finding> {
-    let mut keys = response.node_keys.values().filter_map(|key| Some(PublicKey(key[..].try_into().ok()?).to_string()));
-    keys.any(|key| repository.roots.last().is_none_or(|root| !root.contains(&key))).then(|| {
+    let mut keys = response.node_keys.values().filter_map(PublicKey::from_bytes);
+    keys.any(|key| repository.roots.last().is_none_or(|root| !root.contains(&key.to_string()))).then(|| {
         let found = format!("the root of {product} lacks the nodes' current key, so its timestamps depend on an earlier one");
         Finding::warning("signing", found, format!("tidegate trust rotate --product {product} --keys DIR"))
     })

@@ -52,7 +52,7 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
         Credential::AddIssuer { file: None, product, .. } => {
             let client = client()?;
             let keys = client.trust(Some(&product_id(product)?), true).await?.node_keys;
-            let keys = BTreeSet::from_iter(keys.values().filter_map(|key| Some(PublicKey(key[..].try_into().ok()?))));
+            let keys = BTreeSet::from_iter(keys.values().filter_map(PublicKey::from_bytes));
             if keys.is_empty() {
                 return Err(Failure::Unreachable("UNREACHABLE: no node has returned its key".to_owned()));
             }

@@ -181,9 +181,9 @@ fn draft_root(
 async fn node_keys(client: &Client, signer: &Signer) -> Outcome<Vec<PublicKey>> {
     let mut keys = Vec::new();
     for (node, key) in client.trust(Some(&signer.product), true).await?.node_keys {
-        match key[..].try_into() {
-            Ok(key) => keys.push(PublicKey(key)),
-            Err(_) => note(format!(
+        match PublicKey::from_bytes(key) {
+            Some(key) => keys.push(key),
+            None => note(format!(
                 "warning: node {node} does not respond, so it gets the key for timestamps from the others when it is back"
             )),
         }

@@ -6,7 +6,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_check::CheckRequest;
 use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::{Client, Consistency, DeviceFilter, Error};
-use tidegate_model::{Catalog, DeviceKey, ProductId, version_of};
+use tidegate_model::{Catalog, DeviceKey, ProductId};
+use tidegate_planning::comparison::last_check;
 
 use super::DEVICES_MAX;
 use crate::output::note;
@@ -41,11 +42,10 @@ impl Installed {
             for device in devices {
                 let Some(known) = device.device.as_ref().and_then(|key| known.get(key)) else { continue };
                 let runs = catalog.releases().get(known.runs.as_str()).map(|stored| &stored.body);
-                (device.release, device.bundle) = runs.map(|it| (it.id.to_string(), it.bundle.to_string())).unzip();
-                device.version = runs.and_then(|release| version_of(catalog, release)).map(ToString::to_string);
-                let mut attributes = known.attributes.clone();
-                attributes.extend(std::mem::take(&mut device.attributes));
-                device.attributes = attributes.into_iter().collect();
+                let mut last = last_check(product.as_str(), known.clone(), runs);
+                last.attributes.extend(std::mem::take(&mut device.attributes));
+                (device.release, device.bundle, device.version) = (last.release, last.bundle, last.version);
+                device.attributes = last.attributes.into_iter().collect();
             }
         }
     }

@@ -82,6 +82,19 @@ fn absent_devices_yield_their_slots_when_a_window_opens() {
 }
 
 #[test]
+fn the_estimated_finish_includes_the_wait_for_a_closed_window() {
+    let finish = |hour: u64| {
+        let window = Some(Window { cron: format!("0 {hour} * * *"), duration: Span::from_secs(HOUR), timezone: None });
+        let night = HoldSpec { window, ..hold("night", HoldKind::Window, HoldScope::Product) };
+        let policy = crate::continuous::continuous("r1", |gate| gate.learn = true);
+        let mut runner = Runner::new();
+        runner.sees(0..600, &[]).apply(vec![Spec::Hold(night), Spec::Policy(policy)]).act("r1", PUBLISH).at(60);
+        runner.with_status("r1", |status| status.estimated_finish.unwrap_or_else(|| panic!("{status}")))
+    };
+    assert_eq!(finish(20).since(finish(12)), Span::from_secs(8 * HOUR));
+}
+
+#[test]
 fn a_short_window_postpones_the_hold_of_a_fleet_that_never_checks_only_once() {
     let mut runner = with_short_window(3, 12);
     let held_at = |hour| runner.at(hour * HOUR).release("r1").rollout.held().map(|held| held.cause);

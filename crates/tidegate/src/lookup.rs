@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_client::admin::v1::VersionCount;
+use tidegate_client::admin::v1::{KnownDevice, VersionCount};
 use tidegate_client::{Client, Consistency, Error};
 use tidegate_model::{Catalog, DeviceKey, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody};
 use tidegate_planning::comparison::catalog_of;
@@ -53,12 +53,10 @@ pub async fn installed_versions(client: &Client, product: &ProductId) -> Outcome
     Ok(optional(client.versions(product, None, None, Consistency::Linearizable).await)?.unwrap_or_default().now)
 }
 
-/// Whether only checks were discarded, and the device that sent the latest has been admitted since. Reads from one node.
-pub async fn has_recovered(client: &Client, total: &DiscardedReports) -> bool {
-    let (Ok(product), Ok(key)) = (ProductId::new(&total.product), DeviceKey::new(&total.last_device)) else { return false };
-    total.unauthenticated_checks > 0
-        && total.unauthenticated + total.decommissioned == 0
-        && client.known_device(&product, &key, Consistency::Local).await.is_ok_and(|it| it.seen_at_ms > Some(total.last_at_ms))
+/// The device whose request was discarded last, if one node knows it.
+pub async fn latest_device(client: &Client, total: &DiscardedReports) -> Option<KnownDevice> {
+    let (product, key) = (ProductId::new(&total.product).ok()?, DeviceKey::new(&total.last_device).ok()?);
+    client.known_device(&product, &key, Consistency::Local).await.ok()
 }
 
 /// Turns `NOT_FOUND` into `None`.

@@ -7,7 +7,8 @@ use tidegate_admin::Action;
 use tidegate_model::Timestamp;
 use tidegate_planning::Size;
 use tidegate_planning::diagnosis::{self, NodeProbe, Severity};
-use tidegate_proto::admin::v1::{MemberKind, NodeRole};
+use tidegate_proto::admin::v1::{Consistency, GetKnownDeviceRequest, KnownDevice, MemberKind, NodeRole};
+use tidegate_proto::storage::v1::DiscardedReports;
 use tidegate_replica::Result;
 
 use crate::context::Context;
@@ -24,6 +25,13 @@ struct Cluster {
     edges: Table,
 }
 
+/// The device whose request was discarded last, if this node knows it.
+pub async fn latest_device(cx: &Context<'_>, total: &DiscardedReports) -> Option<KnownDevice> {
+    let (product, key) = (total.product.clone(), total.last_device.clone());
+    let request = GetKnownDeviceRequest { product, key, consistency: Consistency::Local.into() };
+    cx.admin.get_known_device(cx.caller, request).await.ok()?.device
+}
+
 pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let probes = cx.admin.probe_nodes(cx.caller).await?;
     let columns = ["Node", "State", "Lag", "Disk", "Version", "Last backup", "Actions"];
@@ -31,7 +39,9 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     probes.iter().for_each(|probe| nodes.row(probe.member.id, node(cx, probe)));
     let mut findings = diagnosis::of_members(&probes, cx.view.now);
     let discards = probes.iter().flat_map(|probe| &probe.status).take(1).flat_map(|status| &status.discarded_reports);
-    findings.extend(discards.map(diagnosis::of_discards));
+    for total in Vec::from_iter(discards) {
+        findings.push(diagnosis::of_discards(total, latest_device(cx, total).await.as_ref()));
+    }
     findings.extend(cx.admin.expiries(cx.caller).await.unwrap_or_default());
     findings.extend(cx.admin.list_clones(cx.caller, Default::default()).await?.devices.iter().map(diagnosis::of_clone));
     findings.sort_by_key(|finding| Reverse(finding.severity));

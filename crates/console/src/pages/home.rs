@@ -146,7 +146,14 @@ async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
     let probes = if status.ready { Vec::new() } else { cx.admin.probe_nodes(cx.caller).await? };
     let silent = probes.iter().filter(|probe| probe.status.is_err() && probe.member.state() != MemberState::Away);
     let own = own.into_iter().chain(silent.map(|probe| format!("node {} does not respond", probe.member.id)));
-    let discards = status.discarded_reports.iter().take(SUMMARY_ROWS).map(|total| diagnosis::of_discards(total).found);
+    let mut discards = Vec::new();
+    for total in &status.discarded_reports {
+        if discards.len() < SUMMARY_ROWS
+            && diagnosis::is_locked_out(total, super::cluster::latest_device(cx, total).await.as_ref(), cx.view.now)
+        {
+            discards.push(diagnosis::of_discards(total, None).found);
+        }
+    }
     let lines: Vec<String> =
         diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| cx.clock.message(&line)).collect();
     let (subject, href) = (format!("Cluster {}", cx.console.options.cluster), "/cluster".to_owned());

@@ -51,12 +51,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(recovery_key(global));
             findings.extend(storage(client, &nodes).await);
             for total in &status.discarded_reports {
-                let mut finding = of_discards(total);
-                if crate::lookup::has_recovered(client, total).await {
-                    "that device has been admitted since; this warning ends after a day without such requests"
-                        .clone_into(&mut finding.advice);
-                }
-                findings.push(finding);
+                findings.push(of_discards(total, crate::lookup::latest_device(client, total).await.as_ref()));
             }
             findings
                 .extend(failing_tasks(client, nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member)).await);

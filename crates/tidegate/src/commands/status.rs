@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
 use tidegate_client::{Client, Consistency};
 use tidegate_controller::scans::Census;
@@ -30,8 +30,6 @@ const ATTENTION_MAX: usize = 20;
 const SCANNED_DEVICES_MAX: u64 = 100_000;
 /// Rollbacks of one product whose devices are counted. Each count scans its fleet.
 const ROLLBACK_SCANS_MAX: usize = 3;
-/// Devices without a credential need attention for this long after their last request.
-const DISCARDS_RECENT_MS: i64 = 3_600_000;
 const BAR_WIDTH: usize = 20;
 
 #[derive(Default)]
@@ -87,14 +85,11 @@ async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String
         proposals.unwrap_or_default().into_iter().filter(|it| ProposalState::parse(&it.state) == Some(ProposalState::Open));
     let own = open.filter(|it| product.is_none_or(|id| it.products.iter().any(|own| own == id.as_str())));
     let reviews = own.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
-    let since_ms = time::now().as_millis() - DISCARDS_RECENT_MS;
-    let refused = status.iter().flat_map(|status| &status.discarded_reports).filter(|it| {
-        it.unauthenticated + it.unauthenticated_checks > 0
-            && it.last_at_ms > since_ms
-            && product.is_none_or(|id| id.as_str() == it.product)
+    let totals = status.iter().flat_map(|status| &status.discarded_reports);
+    let refused = stream::iter(totals.filter(|it| product.is_none_or(|id| id.as_str() == it.product))).filter_map(async |it| {
+        let is_locked_out = diagnosis::is_locked_out(it, lookup::latest_device(client, it).await.as_ref(), time::now());
+        is_locked_out.then(|| format!("{}. Next: tidegate doctor", diagnosis::of_discards(it, None).found))
     });
-    let refused = stream::iter(refused).filter(|it| lookup::has_recovered(client, it).map(|has_recovered| !has_recovered));
-    let refused = refused.map(|it| format!("{}. Next: tidegate doctor", diagnosis::of_discards(it).found));
     (status.iter().flat_map(diagnosis::alarms).collect(), refused.chain(stream::iter(reviews)).collect().await)
 }
 
@@ -171,10 +166,13 @@ async fn census(client: &Client, catalog: &Catalog, product: &ProductId, mut cou
     Ok(census)
 }
 
-/// The state, or the name that the operator knows a freeze by.
+/// The state, or the freeze or window that the rollout waits for.
 fn shown_state(rollout: &RolloutSummary) -> &str {
-    let is_frozen = (State::parse(&rollout.state), Cause::parse(&rollout.cause)) == (Some(State::Blocked), Some(Cause::Frozen));
-    if is_frozen { &rollout.cause } else { &rollout.state }
+    match (State::parse(&rollout.state), Cause::parse(&rollout.cause)) {
+        (Some(State::Blocked), Some(Cause::Frozen)) => &rollout.cause,
+        (Some(State::Running), Some(Cause::TargetsBlocked)) if has_cause(rollout, Cause::Window) => Cause::Window.as_str(),
+        _ => &rollout.state,
+    }
 }
 
 fn needs_attention(release: &Release, rollout: &RolloutSummary, is_installed: bool) -> bool {

@@ -45,7 +45,7 @@ async fn set(client: &Client, flags: &SetTrust) -> Outcome {
         for total in
             client.cluster_status().await?.discarded_reports.iter().filter(|total| total.product == product && total.unproven > 0)
         {
-            note(format!("warning: {}", tidegate_planning::diagnosis::of_discards(total).found));
+            note(format!("warning: {}", tidegate_planning::diagnosis::of_discards(total, None).found));
         }
     }
     let change = is_on(&flags.review).map(ProductChange::Review).or(mode.map(ProductChange::Identity));

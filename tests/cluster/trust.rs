@@ -62,6 +62,23 @@ fn agent(cluster: &Cluster, name: &str, upstream: &str, flags: &str) -> tokio::p
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_resume_that_awaits_review_names_the_releases_that_stay_paused() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...
+        $ tidegate pause app --version 1.0.0 && tidegate pause app
+        ...";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a resume app 2> out; echo $?; grep -o 'stay paused: [^;]*' out
+        6
+        stay paused: app-1.0.0";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn undo_stops_at_once_and_its_revert_waits_for_review() {
     let cluster = start().await;
     let steps = "

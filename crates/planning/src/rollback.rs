@@ -29,6 +29,28 @@ pub struct Selection {
     pub version: Option<String>,
 }
 
+/// The releases that a [`Selection`] names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Found<'c> {
+    /// One, for all boards.
+    Single(&'c Release),
+    /// Those of the boards of one cohort.
+    Boards(Vec<&'c Release>),
+    /// The candidates, and the error that asks the operator to choose.
+    Ambiguous(Vec<&'c Release>, Invalid),
+}
+
+impl<'c> Found<'c> {
+    /// At least one release, unless the operator must choose.
+    pub fn unambiguous(self) -> Result<Vec<&'c Release>, Invalid> {
+        match self {
+            Self::Single(release) => Ok(vec![release]),
+            Self::Boards(releases) => Ok(releases),
+            Self::Ambiguous(_, choose) => Err(choose),
+        }
+    }
+}
+
 /// What an operator asks of a rollback.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
@@ -56,16 +78,32 @@ pub struct Plan {
 impl Selection {
     /// The published release that it names.
     pub fn resolve<'c>(&self, catalog: &'c Catalog) -> Result<&'c Release, Invalid> {
+        Ok(self.find_unsplit(catalog)?.unambiguous()?[0])
+    }
+
+    /// The releases that it names: those of [`boards`], or else one. For `lagging`, see [`Self::find_boards`].
+    pub fn find<'c>(
+        &self,
+        catalog: &'c Catalog,
+        board: Option<&str>,
+        lagging: Option<RolloutState>,
+    ) -> Result<Found<'c>, Invalid> {
+        self.find_boards(catalog, board, lagging)?.map_or_else(|| self.find_unsplit(catalog), Ok)
+    }
+
+    fn find_unsplit<'c>(&self, catalog: &'c Catalog) -> Result<Found<'c>, Invalid> {
         match &self.matches(catalog)?[..] {
-            [release] => self.require_own_environment(catalog, release).map(|()| *release),
+            [release] => self.require_own_environment(catalog, release).map(|()| Found::Single(release)),
             several => {
                 let state = |it: &Release| if it.rollout.state == RolloutState::RolledBack { ", withdrawn" } else { "" };
                 let names = Vec::from_iter(several.iter().map(|it| format!("{} in cohort {}{}", it.id, it.cohort, state(it))));
-                let rule = format!(
-                    "has several releases that match ({}): choose one with --env, --cohort or --version",
-                    names.join(", ")
-                );
-                Err(Invalid::new("product", self.product.as_str(), rule))
+                let flags = if self.version.is_some() {
+                    "--env, --cohort, or its ID as --version"
+                } else {
+                    "--env, --cohort or --version"
+                };
+                let rule = format!("has several releases that match ({}): choose one with {flags}", names.join(", "));
+                Ok(Found::Ambiguous(several.to_vec(), Invalid::new("product", self.product.as_str(), rule)))
             }
         }
     }

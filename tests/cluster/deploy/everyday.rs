@@ -152,7 +152,7 @@ async fn status_and_deploy_name_a_window_and_its_next_opening() {
     site.introduce(&ACTIVE).await;
     let waits = || async { (site.status().await["status"]["cause"] == "TARGETS_BLOCKED").then_some(()) };
     wait::until("the rollout waits for the window", TIMEOUT, waits).await;
-    assert_has(&site.run("status", 0).await.0, &["it opens next at 2", "-02-29T00:00:00", "Nothing needs attention"]);
+    assert_has(&site.run("status", 0).await.0, &[" WINDOW ", "it opens next at 2", "-02-29T00:00:00", "Nothing needs attention"]);
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["while that is open; it opens at 2", "-02-29T00:00:00"]);
     assert_has(&site.run(&format!("{DEPLOY} --for 1ms"), 5).await.1, &["it opens next at 2"]);
     site.run("promote app --full --reason urgent", 0).await;
@@ -188,7 +188,7 @@ async fn resume_names_the_boards_that_stay_paused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pause_stops_the_boards_of_all_cohorts_that_are_rolling_out() {
+async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_several_are_paused() {
     let site = Site::start("").await;
     site.cluster.apply("[{kind: cohort, id: beta, product: app}, {kind: cohort, id: old, product: app}]").await;
     let file = site.cluster.folder.path().join("app.bin").display().to_string();
@@ -205,6 +205,11 @@ async fn a_pause_stops_the_boards_of_all_cohorts_that_are_rolling_out() {
             assert!(own.peek().is_some() && own.all(|row| row.contains(state)), "{rows:?}");
         }
     }
+    assert_has(&site.run("resume app", 2).await.1, &["several cohorts", "choose one with --env or --cohort"]);
+    assert_has(&site.run("resume app --cohort beta", 0).await.1, &["resumed 2 rollouts", "these stay paused: app-2.0.0"]);
+    assert_has(&site.run("resume app", 0).await.1, &["resumed 2 rollouts"]);
+    assert_has(&site.run("resume app", 0).await.1, &["nothing was changed"]);
+    assert!(status(&site).await.0.iter().all(|row| !row.contains("PAUSED")));
 }
 
 #[tokio::test(flavor = "multi_thread")]

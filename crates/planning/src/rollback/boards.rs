@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{Catalog, CohortId, Invalid, Release, RolloutState, Stored, board, version_of};
 
-use super::{Selection, is_named};
+use super::{Found, Selection, is_named};
 use crate::graph;
 
 /// The releases of all boards that have the version of `release` in its cohort. Empty if boards have no releases of their own there.
@@ -17,7 +17,7 @@ pub fn of_version<'c>(catalog: &'c Catalog, release: &Release) -> Result<Vec<&'c
         cohort: Some(cohort.clone()),
         version: Some(version.to_owned()),
     };
-    Ok(selection.resolve_boards(catalog, None, None)?.unwrap_or_default())
+    Ok(selection.resolve_boards(catalog, None)?.unwrap_or_default())
 }
 
 /// The releases that a pause of all boards stops.
@@ -32,14 +32,19 @@ pub fn to_resume<'r>(releases: impl IntoIterator<Item = &'r Release>, acknowledg
 }
 
 impl Selection {
+    /// [`Self::find_boards`] for a command that must not guess.
+    pub fn resolve_boards<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Option<Vec<&'c Release>>, Invalid> {
+        self.find_boards(catalog, board, None)?.map(Found::unambiguous).transpose()
+    }
+
     /// The release of one `board`, or else those of all boards that have the version. Without a version, that is the newest one, and
     /// the latest release of a board that lags behind if it is in the state `lagging`. `None` if no board has a release of its own there.
-    pub fn resolve_boards<'c>(
+    pub fn find_boards<'c>(
         &self,
         catalog: &'c Catalog,
         board: Option<&str>,
         lagging: Option<RolloutState>,
-    ) -> Result<Option<Vec<&'c Release>>, Invalid> {
+    ) -> Result<Option<Found<'c>>, Invalid> {
         let split = |release: &'c Release| board::split(catalog, &self.product, &release.cohort);
         let parent = |release: &'c Release| board::without_board(catalog, &self.product, &release.cohort);
         let cohort = self.cohort.clone().or_else(|| self.cohort_of_environment(catalog));
@@ -69,7 +74,11 @@ impl Selection {
         if parents.len() > 1 {
             let names = Vec::from_iter(parents.iter().map(|cohort| cohort.as_str())).join(", ");
             let rule = format!("has releases in several cohorts ({names}): choose one with --env or --cohort");
-            return Err(Invalid::new("product", self.product.as_str(), rule));
+            let of = |cohort: &CohortId| Self { cohort: Some(cohort.clone()), ..self.clone() }.find(catalog, board, lagging);
+            let mut all = Vec::from_iter(parents.into_iter().filter_map(|it| of(it).ok()?.unambiguous().ok()).flatten());
+            let copies = BTreeSet::from_iter(all.iter().flat_map(|it| tidegate_eligibility::copies(catalog, &it.id)));
+            all.retain(|it| !copies.contains(&it.id));
+            return Ok(Some(Found::Ambiguous(all, Invalid::new("product", self.product.as_str(), rule))));
         }
         let last_added = latest.max_by_key(|(_, created)| *created).map_or(version, |(version, _)| version);
         if self.version.is_none() && lagging.is_none() && last_added != version {
@@ -80,7 +89,11 @@ impl Selection {
         let lags = |it: &Release| self.version.is_none() && it.next.is_none() && Some(it.rollout.state) == lagging;
         let named: Vec<_> = found.iter().map(|it| &it.body).filter(|it| is_named(catalog, it, version) || lags(it)).collect();
         named.iter().try_for_each(|release| self.require_own_environment(catalog, release))?;
-        if named.is_empty() { Err(Invalid::new("version", version, "is no published release there")) } else { Ok(Some(named)) }
+        if named.is_empty() {
+            Err(Invalid::new("version", version, "is no published release there"))
+        } else {
+            Ok(Some(Found::Boards(named)))
+        }
     }
 }
 

@@ -1,10 +1,10 @@
-//! Decides what a pause stops if the latest releases of several cohorts match.
+//! Decides what a pause stops, and what a resume continues, if the latest releases of several cohorts match.
 
 use std::collections::BTreeSet;
 
 use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, board};
 
-use super::Selection;
+use super::{Found, Selection};
 
 impl Selection {
     /// The releases that a pause names, and the others that match but stay on offer.
@@ -13,27 +13,25 @@ impl Selection {
         catalog: &'c Catalog,
         board: Option<&str>,
     ) -> Result<(Vec<&'c Release>, Vec<&'c Release>), Invalid> {
-        let of_boards = |selection: &Self| selection.resolve_boards(catalog, board, Some(RolloutState::Active));
-        let named = of_boards(self).and_then(|found| found.map_or_else(|| self.resolve(catalog).map(|one| vec![one]), Ok));
-        if named.is_ok() || self.cohort.is_some() || self.environment.is_some() {
-            return Ok((named?, Vec::new()));
+        match self.find(catalog, board, Some(RolloutState::Active))? {
+            Found::Ambiguous(all, choose) if self.cohort.is_none() && self.environment.is_none() => {
+                let open = Some(in_progress(catalog, &all)).filter(|open| !open.is_empty()).ok_or(choose)?;
+                Ok((open.clone(), super::boards::to_pause(all).into_iter().filter(|it| !open.contains(it)).collect()))
+            }
+            found => Ok((found.unambiguous()?, Vec::new())),
         }
-        let found = if of_boards(self).is_ok() {
-            self.matches(catalog)?
-        } else {
-            let own = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.product == self.product);
-            let cohorts = BTreeSet::from_iter(own.map(|it| board::without_board(catalog, &self.product, &it.cohort)));
-            let each = cohorts.into_iter().map(|cohort| Self { cohort: Some(cohort.clone()), ..self.clone() });
-            let mut found =
-                Vec::from_iter(each.filter_map(|one| of_boards(&one).ok()?.or_else(|| one.matches(catalog).ok())).flatten());
-            // Whatever stops a release stops its copies too.
-            let copies = BTreeSet::from_iter(found.iter().flat_map(|it| tidegate_eligibility::copies(catalog, &it.id)));
-            found.retain(|it| !copies.contains(&it.id));
-            found
-        };
-        match in_progress(catalog, &found) {
-            open if open.is_empty() => named.map(|named| (named, Vec::new())),
-            open => Ok((open.clone(), super::boards::to_pause(found).into_iter().filter(|it| !open.contains(it)).collect())),
+    }
+
+    /// The releases that a resume names. Of several cohorts, these are the paused ones, unless the operator must choose among them.
+    pub fn to_resume<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Vec<&'c Release>, Invalid> {
+        match self.find(catalog, board, Some(RolloutState::Paused))? {
+            Found::Ambiguous(mut paused, choose) => {
+                paused.retain(|it| it.rollout.state == RolloutState::Paused);
+                let own = BTreeSet::from_iter(paused.iter().map(|it| &it.cohort));
+                let parents = BTreeSet::from_iter(own.iter().map(|it| board::without_board(catalog, &self.product, it)));
+                if parents.len() > 1 || own.len() < paused.len() { Err(choose) } else { Ok(paused) }
+            }
+            found => found.unambiguous(),
         }
     }
 }

@@ -63,38 +63,23 @@ fn warn_of_others(catalog: &Catalog, paused: &[&Release]) {
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
     let (selection, catalog) = which::read(client, which).await?;
-    let is_paused = |it: &&Release| it.rollout.state == RolloutState::Paused;
-    let name_others = |resumed: &[&Release]| {
-        let paused = catalog.releases().values().map(|stored| &stored.body).filter(is_paused);
-        let ids = Vec::from_iter(paused.filter(|it| !resumed.contains(it)).map(|it| &it.id));
-        if let Some(first) = ids.first() {
-            let how = format!(
-                "to resume one: tidegate resume {} --version {first}, with --acknowledge if its gate has failed",
-                selection.product
-            );
-            note(format!("warning: these stay paused: {}; {how}", abridged(&ids)));
+    let named = selection.to_resume(&catalog, which.board.as_deref()).map_err(Failure::usage)?;
+    // A single release is refused, not skipped, if its failed gate is not acknowledged.
+    let resumed = boards::to_resume(named.iter().copied(), *acknowledge || named.len() == 1).0;
+    let paused = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.state == RolloutState::Paused);
+    let ids = Vec::from_iter(paused.filter(|it| !resumed.contains(it)).map(|it| &it.id));
+    if let Some(first) = ids.first() {
+        let how = format!("tidegate resume {} --version {first}, with --acknowledge if its gate has failed", selection.product);
+        note(format!("warning: these stay paused: {}; to resume one: {how}", abridged(&ids)));
+    }
+    let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
+    let release = match named[..] {
+        [one] => one,
+        [] => {
+            note(format!("nothing was changed: no cohort's newest release of {} is paused", which.product()));
+            return Ok(());
         }
-    };
-    let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), Some(RolloutState::Paused));
-    let release = if let Some(found) = of_boards.map_err(Failure::usage)? {
-        let resumed = boards::to_resume(found.iter().copied(), *acknowledge).0;
-        name_others(&resumed);
-        let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
-        let [one] = found[..] else { return transition_all(client, output, which, &resumed, (steps, "resumed")).await };
-        one
-    } else {
-        let found = selection.matches(&catalog).map_err(Failure::usage)?;
-        let release = match Vec::from_iter(found.iter().copied().filter(is_paused))[..] {
-            [paused] if found.len() > 1 => paused,
-            [] if found.len() > 1 => {
-                name_others(&[]);
-                note(format!("nothing was changed: no cohort's newest release of {} is paused", which.product()));
-                return Ok(());
-            }
-            _ => selection.resolve(&catalog).map_err(Failure::usage)?, // There is one release, or the operator must choose.
-        };
-        name_others(&[release]);
-        release
+        _ => return transition_all(client, output, which, &resumed, (steps, "resumed")).await,
     };
     let (on, repeat) = (transition_args(which, release), IfNeeded { if_needed: true });
     if release.rollout.state == RolloutState::RolledBack {

@@ -9,7 +9,7 @@ use tidegate_model::{
     Catalog, CatalogChange, CohortId, Feature, Invalid, Object, Release, ReleaseId, RolloutState, Transition, Verb, board,
 };
 use tidegate_planning::deployment::{Intent, NewRelease};
-use tidegate_planning::rollback::Selection;
+use tidegate_planning::rollback::{Found, Selection};
 use tidegate_planning::{plural, promotion};
 
 use super::backup::abridged;
@@ -34,8 +34,7 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
 /// `--full`. Boards that are stopped stay so.
 async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &Promote) -> Outcome {
     let (selection, catalog) = which::read(client, which).await?;
-    let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), None).map_err(Failure::usage)?;
-    let releases = of_boards.map_or_else(|| selection.resolve(&catalog).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
+    let releases = selection.find(&catalog, which.board.as_deref(), None).and_then(Found::unambiguous).map_err(Failure::usage)?;
     let planned = releases.iter().map(|it| Ok((&it.id, promotion::to_all(&catalog, it, which.env.as_deref())?)));
     let planned = planned.collect::<Result<BTreeMap<_, _>, Invalid>>().map_err(Failure::usage)?;
     let steps = |release: &Release| planned[&release.id].clone();
@@ -77,7 +76,7 @@ async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promo
     let Promote { which, supersede, .. } = arguments;
     let (selection, catalog) = which::read(client, which).await?;
     let sources = without_target(&catalog, promotion::target(&catalog, &selection.product, to));
-    let of_boards = selection.resolve_boards(&sources, which.board.as_deref(), None).map_err(Failure::usage)?;
+    let of_boards = selection.resolve_boards(&sources, which.board.as_deref()).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
     check_stopped(&releases)?;
     if let Some(unproven) = releases.iter().find(|it| promotion::is_unproven(&catalog, it)) {

@@ -28,8 +28,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let only = |release| Rollback { which: which::only(&arguments.which, release), ..arguments.clone() };
+    // Without boards, the server resolves the release, so a stop does not wait for a read of the catalog.
+    if !which::has_boards(client, &arguments.which).await? {
+        return one(client, output, arguments, false).await;
+    }
     let (selection, catalog) = which::read(client, &arguments.which).await?;
-    let boards = selection.resolve_boards(&catalog, arguments.which.board.as_deref(), None).map_err(Failure::usage)?;
+    let boards = selection.resolve_boards(&catalog, arguments.which.board.as_deref()).map_err(Failure::usage)?;
     match boards.unwrap_or_default()[..] {
         [] => one(client, output, arguments, false).await,
         [release] => one(client, output, &only(release), false).await,

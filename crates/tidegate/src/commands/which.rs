@@ -1,7 +1,7 @@
 //! Resolves the release that `pause`, `resume` and `rollback` act on.
 
 use tidegate_client::{Client, Consistency};
-use tidegate_model::{Catalog, CatalogChange, CohortId, ObjectRef, ProductId, Release};
+use tidegate_model::{Catalog, CatalogChange, CohortId, Feature, ObjectRef, Product, ProductId, Release};
 use tidegate_planning::rollback::Selection;
 
 use crate::cli::rollback::Which;
@@ -14,6 +14,12 @@ pub async fn read(client: &Client, which: &Which) -> Outcome<(Selection, Catalog
     let cohort = flags::optional("--cohort", which.cohort.as_deref(), CohortId::new)?;
     let catalog = catalog(client, &product).await?;
     Ok((Selection { product, environment: which.env.clone(), cohort, version: which.number.clone() }, catalog))
+}
+
+/// Whether the command names a board, or the product has releases for single boards.
+pub async fn has_boards(client: &Client, which: &Which) -> Outcome<bool> {
+    let product = ObjectRef::Product(ProductId::new(which.product()).map_err(Failure::flag("PRODUCT"))?);
+    Ok(which.board.is_some() || lookup::get::<Product>(client, &product).await?.has(Feature::Boards))
 }
 
 /// The product and its objects.

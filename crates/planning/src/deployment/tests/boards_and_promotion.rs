@@ -76,9 +76,9 @@ fn a_late_job_does_not_make_its_version_the_newest() {
     let cluster = with_boards(&[("1.1.0", "pi"), ("1.2.0", "pi"), ("1.1.0", "gw")]);
     let all =
         crate::rollback::Selection { product: ProductId::new("web").unwrap(), environment: None, cohort: None, version: None };
-    let paused = all.resolve_boards(cluster.catalog(), None, Some(tidegate_model::RolloutState::Active)).unwrap().unwrap();
+    let paused = all.to_pause(cluster.catalog(), None).unwrap().0;
     assert_eq!(Vec::from_iter(paused.iter().map(|it| it.id.as_str())), ["web-1.1.0:gw", "web-1.2.0:pi"]);
-    assert!(all.resolve_boards(cluster.catalog(), None, None).unwrap_err().rule.contains("--version"));
+    assert!(all.resolve_boards(cluster.catalog(), None).unwrap_err().rule.contains("--version"));
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::state::{Phase, UserChoices};
 pub enum UserCommand {
     /// Confirm that the installed update works
     Confirm,
-    /// Install the pending release now, even if it failed on this device before
+    /// Check now, and install the pending release even outside a maintenance window or after a failure
     Approve,
     /// Disable updates until `opt-in`
     OptOut,

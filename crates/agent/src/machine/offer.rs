@@ -163,6 +163,8 @@ impl Machine {
         if UNDECIDED.contains(&response.reason.as_str()) {
             return;
         }
+        // An approval that was for nothing must not take a later release past its maintenance window.
+        self.state.user.approved_until_ms.take_if(|_| context.is_interactive && response.reason == "UP_TO_DATE");
         self.track_retries(response, now);
         if self.is_superseded(response, now) {
             self.supersede(response, now);

@@ -373,6 +373,16 @@ fn a_download_before_the_window_is_neither_installed_nor_reported_without_an_off
 }
 
 #[test]
+fn an_approval_ends_if_the_device_is_up_to_date_but_outlasts_a_wait_for_admission() {
+    for (reason, is_kept) in [("UP_TO_DATE", false), ("NOT_IN_PHASE", true)] {
+        let mut device = Device::new(SERVICE);
+        device.choices(|choices| choices.approved_at_ms = Some(1));
+        device.receives(&CheckResponse { reason: reason.to_owned(), ..CheckResponse::default() });
+        assert_eq!(device.machine.early_check().0.is_interactive, is_kept, "{reason}");
+    }
+}
+
+#[test]
 fn user_choices_control_installation() {
     let ask = |is_eligible| CheckResponse { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
     let mut device = Device::new(SERVICE);

@@ -623,6 +623,15 @@ fn a_device_that_has_refused_is_awaited_while_its_window_is_closed() {
 }
 
 #[test]
+fn a_short_bake_does_not_make_a_device_offline_before_its_next_checks() {
+    let gate = tidegate_model::Gate { bake: Span::from_secs(3), ..Default::default() };
+    let mut runner = Runner::with(crate::support::canary("r1", gate));
+    checks(&mut runner, 0, "r1", None);
+    roll_back(runner.at(60), "r1", None, false).unwrap();
+    assert_eq!([959, 961].map(|secs| progress(runner.at(secs), "r1")), ["PENDING 1", "OFFLINE 1"]);
+}
+
+#[test]
 fn a_device_whose_failure_was_cleared_is_awaited_again() {
     let mut runner = completed();
     roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();

@@ -13,7 +13,7 @@ pub const NO_ROLLBACK: &str = "no-rollback";
 /// The attribute by which a device names a release that it has installed, and that is not healthy.
 pub const UNHEALTHY_ATTRIBUTE: &str = "tidegate.unhealthy";
 /// The [`patience`] for a release without a bake.
-const PATIENCE_DEFAULT: Span = Span::from_secs(15 * 60);
+pub const PATIENCE_DEFAULT: Span = Span::from_secs(15 * 60);
 /// It is at least this many of the product's poll intervals.
 const PATIENCE_POLLS: u64 = 3;
 

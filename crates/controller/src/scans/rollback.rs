@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::{Reason, Request, Snapshot, copies, decide};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
-use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, cadence, named_enum};
+use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Product, Release, ReleaseId, Span, Timestamp, cadence, named_enum};
 
 use super::{Cursor, Inputs, Scan};
 use crate::contact::{installing_since, silence_limit};
@@ -13,7 +13,9 @@ use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
+use crate::limits::{
+    OVERDUE_INTERVALS, ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS,
+};
 use crate::rollbacks::has_failed_since;
 
 named_enum! {
@@ -163,7 +165,7 @@ impl Scan for RollbackScan {
         let is_stuck = releases.any(|it| crate::update_slots::is_stuck(inputs.catalog, inputs.health, &it.body, inputs.now));
         self.cursor.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
             let is_active = known.seen.is_some_and(|seen| inputs.now <= seen.at.plus(product.active_window));
-            let standing = is_active.then(|| self.subject.standing(inputs, product.id.as_str(), known, cohort));
+            let standing = is_active.then(|| self.subject.standing(inputs, product, known, cohort));
             let Some((state, reason)) = standing.flatten() else { return };
             let state = if state == Return::Queued && is_stuck { Return::NoSlot } else { state };
             let counted = self.counts.entry(state).or_default();
@@ -171,9 +173,8 @@ impl Scan for RollbackScan {
             // A failed hawkBit action is repeated only under the product's `retry`.
             let may_retry = || product.retry.is_some() || !inputs.health.uses_ddi(&product.id, known.key);
             if matches!(state, Return::Failed | Return::NotStarted) && reason.is_offer() && may_retry() {
-                let usual = known.seen.and_then(|seen| seen.checks?.cadence.usual());
-                let interval = usual.or(product.check_interval()).unwrap_or(POLL_INTERVAL_DEFAULT);
-                counted.retry_within = counted.retry_within.max(interval.times(ROLLBACK_RETRY_CHECKS).min(self.subject.patience));
+                let within = known.seen.map(|seen| self.subject.time_for(ROLLBACK_RETRY_CHECKS, product, seen));
+                counted.retry_within = counted.retry_within.max(within.unwrap_or_default());
             }
             if state != Return::Back && counted.named.len() < ROLLBACK_NAMES_MAX {
                 counted.named.push((known.key.clone(), reason));
@@ -191,7 +192,7 @@ impl Subject {
     fn standing(
         &self,
         inputs: Inputs<'_>,
-        product: &str,
+        product: &Product,
         known: &Known<'_>,
         cohort: Option<&CohortId>,
     ) -> Option<(Return, Reason)> {
@@ -237,12 +238,13 @@ impl Subject {
                 state == Return::Back && !was_sent_back && self.own.iter().all(|id| health.trial(id, known.key).is_none());
             return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };
-        let reason = self.next_reason(product, known, cohort, now);
+        let reason = self.next_reason(product.id.as_str(), known, cohort, now);
+        let is_overdue = |last| self.is_overdue(last, self.time_for(OVERDUE_INTERVALS, product, seen).max(self.patience), now);
         let state = match reason {
             // It finds out in its window whether the signature allows it now.
             Reason::HoldWindow if seen.history.has_refused => Return::Window,
             // The same at its next turn.
-            _ if seen.history.has_refused && self.is_signed && seen.queued_in().is_some() && !self.is_overdue(seen.at, now) => {
+            _ if seen.history.has_refused && self.is_signed && seen.queued_in().is_some() && !is_overdue(seen.at) => {
                 Return::Queued
             }
             _ if let Some(state) = attempt => state,
@@ -255,9 +257,9 @@ impl Subject {
                 let was_cleared =
                     self.targets.iter().any(|it| health.trial(it, known.key).is_some_and(|trial| trial.began_at.is_none()));
                 match began_at.or(offered_at) {
-                    _ if seen.queued_in().is_some() && !self.is_overdue(seen.at, now) => Return::Queued,
-                    Some(at) if self.is_overdue(at, now) && began_at.is_none() && !was_cleared => Return::NotStarted,
-                    at if self.is_overdue(at.unwrap_or(seen.at).max(seen.at), now) => Return::Offline,
+                    _ if seen.queued_in().is_some() && !is_overdue(seen.at) => Return::Queued,
+                    Some(at) if is_overdue(at) && began_at.is_none() && !was_cleared => Return::NotStarted,
+                    at if is_overdue(at.unwrap_or(seen.at).max(seen.at)) => Return::Offline,
                     None if self.was_missing(health, bad, known) => Return::Offline,
                     Some(_) | None => Return::Pending,
                 }
@@ -324,8 +326,14 @@ impl Subject {
         is_missing().unwrap_or(false)
     }
 
-    fn is_overdue(&self, last: Timestamp, now: Timestamp) -> bool {
-        self.since.is_some_and(|since| last.max(since).plus(self.patience) < now)
+    /// The time for this many checks of a device, within what an operator will wait. A short bake does not make it check sooner.
+    fn time_for(&self, checks: u64, product: &Product, seen: &Seen) -> Span {
+        let interval = seen.checks.and_then(|checks| checks.cadence.usual()).or(product.check_interval());
+        interval.unwrap_or(POLL_INTERVAL_DEFAULT).times(checks).min(self.patience.max(withdrawal::PATIENCE_DEFAULT))
+    }
+
+    fn is_overdue(&self, last: Timestamp, limit: Span, now: Timestamp) -> bool {
+        self.since.is_some_and(|since| last.max(since).plus(limit) < now)
     }
 
     /// Whether its last attempt at a target has failed, and no retry is under way.
@@ -340,7 +348,7 @@ impl Subject {
             .iter()
             .filter_map(|target| health.trial(target, device))
             .filter(|it| it.is_downloading || it.is_installing());
-        open.filter_map(|trial| trial.reported_at).any(|at| Some(at) >= self.since && !self.is_overdue(at, now))
+        open.filter_map(|trial| trial.reported_at).any(|at| Some(at) >= self.since && !self.is_overdue(at, self.patience, now))
     }
 
     /// Whether a target is held from the device because it has failed there, perhaps before the rollback began or was acknowledged.

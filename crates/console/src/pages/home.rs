@@ -146,19 +146,21 @@ async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
     let probes = if status.ready { Vec::new() } else { cx.admin.probe_nodes(cx.caller).await? };
     let silent = probes.iter().filter(|probe| probe.status.is_err() && probe.member.state() != MemberState::Away);
     let own = own.into_iter().chain(silent.map(|probe| format!("node {} does not respond", probe.member.id)));
-    let mut discards = Vec::new();
-    for total in &status.discarded_reports {
-        if discards.len() < SUMMARY_ROWS
-            && diagnosis::is_locked_out(total, super::cluster::latest_device(cx, total).await.as_ref(), cx.view.now)
-        {
-            discards.push(diagnosis::of_discards(total, None).found);
-        }
-    }
-    let lines: Vec<String> =
-        diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| cx.clock.message(&line)).collect();
+    let lines: Vec<String> = diagnosis::alarms(&status).into_iter().chain(own).map(|line| cx.clock.message(&line)).collect();
     let (subject, href) = (format!("Cluster {}", cx.console.options.cluster), "/cluster".to_owned());
     let buttons = vec![Button::link("Open", &subject, href.clone())];
     let badge = if status.ready { Badge::new(Tone::Warn, "Degraded") } else { Badge::new(Tone::Bad, "Not serving") };
     let item = Item { badge, subject, href, text: lines.join(" "), buttons };
-    Ok(Vec::from_iter((!lines.is_empty()).then_some(item)))
+    let mut items = Vec::from_iter((!lines.is_empty()).then_some(item));
+    for total in &status.discarded_reports {
+        if items.len() < SUMMARY_ROWS
+            && diagnosis::is_locked_out(total, super::cluster::latest_device(cx, total).await.as_ref(), cx.view.now)
+        {
+            let text = text::sentence(&cx.clock.message(&diagnosis::of_discards(total, None).found));
+            let (subject, href) = (total.product.clone(), "/cluster".to_owned());
+            let buttons = vec![Button::link("See the remedy", &subject, href.clone())];
+            items.push(Item { badge: Badge::new(Tone::Warn, "No credential"), subject, href, text, buttons });
+        }
+    }
+    Ok(items)
 }

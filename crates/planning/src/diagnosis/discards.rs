@@ -34,7 +34,7 @@ pub fn of_discards(total: &DiscardedReports, latest: Option<&KnownDevice>) -> Fi
     let subject = if release.is_empty() { format!("product {product}") } else { format!("release {release}") };
     let ignored = (*checks > 0).then(|| format!("checks without a valid device token, refused or not counted: {checks}"));
     let unproven = (total.unproven > 0).then(|| {
-        format!("reports without a valid credential, counted while device identity is only observed: {}", total.unproven)
+        format!("reports without a valid credential, counted because device identity was only observed: {}", total.unproven)
     });
     let counts: Vec<String> = events(*unauthenticated, total.decommissioned).into_iter().chain(ignored).chain(unproven).collect();
     let at = Timestamp::from_secs(total.last_at_ms / 1_000);

@@ -88,7 +88,9 @@ async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String
     let totals = status.iter().flat_map(|status| &status.discarded_reports);
     let refused = stream::iter(totals.filter(|it| product.is_none_or(|id| id.as_str() == it.product))).filter_map(async |it| {
         let is_locked_out = diagnosis::is_locked_out(it, lookup::latest_device(client, it).await.as_ref(), time::now());
-        is_locked_out.then(|| format!("{}. Next: tidegate doctor", diagnosis::of_discards(it, None).found))
+        is_locked_out.then(|| {
+            format!("{}, and shown for at most an hour from then. Next: tidegate doctor", diagnosis::of_discards(it, None).found)
+        })
     });
     (status.iter().flat_map(diagnosis::alarms).collect(), refused.chain(stream::iter(reviews)).collect().await)
 }

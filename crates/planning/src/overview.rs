@@ -24,7 +24,7 @@ pub struct Line<'c> {
     boards: BTreeSet<String>,
 }
 
-/// By cohort, the newest version first: the published releases that are the latest, are in progress, or run on a device.
+/// By cohort, the newest version first: the published releases that are the latest or its rollback target, are in progress, or run on a device.
 /// `releases` are those of one product, and `state` tells which of its boards share a line.
 pub fn lines<'c, S: Ord>(
     catalog: &'c Catalog,
@@ -33,9 +33,12 @@ pub fn lines<'c, S: Ord>(
     state: impl Fn(&'c Release) -> S,
 ) -> Vec<Line<'c>> {
     let mut lines = BTreeMap::new();
-    for release in releases.filter(|release| release.linked) {
+    let releases = Vec::from_iter(releases.filter(|release| release.linked));
+    let targets =
+        BTreeSet::from_iter(releases.iter().filter(|it| it.next.is_none()).filter_map(|it| it.rollout.revert_to.as_ref()));
+    for release in releases {
         let (devices, is_open) = (devices(release), matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused));
-        if devices > 0 || is_open || release.next.is_none() {
+        if devices > 0 || is_open || release.next.is_none() || targets.contains(&release.id) {
             let cohort = board::without_board(catalog, &release.product, &release.cohort);
             let version = version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
             let line = lines.entry((cohort, version, state(release))).or_insert(Line {

@@ -162,7 +162,10 @@ fn window_notice(catalog: &Catalog, release: &Release) -> Option<String> {
     });
     let (first, others) = (windows.next()?, if windows.next().is_some() { "; there are others" } else { "" });
     let (audience, times) = (crate::holds::audience(first), crate::holds::describe(first.window.as_ref()?));
-    Some(format!("maintenance window {} covers {audience}, and a rollback waits for it: {times}{others}", first.id))
+    Some(format!(
+        "maintenance window {} covers {audience}, and a rollback waits for it while it is closed: {times}{others}",
+        first.id
+    ))
 }
 
 /// Plans the rollback of a release. If its devices cannot go back, the command only stops it.

@@ -206,20 +206,26 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_sever
         }
     }
     assert_has(&site.run("resume app", 2).await.1, &["several cohorts", "choose one with --env or --cohort"]);
-    assert_has(&site.run("resume app --cohort beta", 0).await.1, &["resumed 2 rollouts", "these stay paused: app-2.0.0"]);
+    assert_has(
+        &site.run("resume app --cohort beta", 0).await.1,
+        &["resumed 2 rollouts", "resume app --cohort stable --version 2.0.0,"],
+    );
     assert_has(&site.run("resume app", 0).await.1, &["resumed 2 rollouts"]);
     assert_has(&site.run("resume app", 0).await.1, &["nothing was changed"]);
     assert!(status(&site).await.0.iter().all(|row| !row.contains("PAUSED")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn resume_names_the_paused_target_of_a_rollback() {
+async fn resume_continues_an_interrupted_rollback() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     site.run("rollback app --no-wait", 0).await;
     site.run("pause app --version 1.0.0", 0).await;
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["app-1.0.0 is paused; resume that to continue"]);
-    assert_has(&site.run("resume app", 1).await.1, &["these stay paused: app-1.0.0", "app-2.0.0 is withdrawn"]);
+    assert_has(&site.run("resume app --version 2.0.0", 1).await.1, &["these stay paused: app-1.0.0", "app-2.0.0 is withdrawn"]);
+    assert_has(&site.run("resume app", 0).await.0, &["app-1.0.0", "COMPLETED"]);
+    assert_has(&site.run("resume app", 1).await.1, &["app-2.0.0 is withdrawn"]);
+    assert!(status(&site).await.0.iter().any(|row| row.contains("1.0.0") && row.contains("COMPLETED")), "no device runs it yet");
 }
 
 #[tokio::test(flavor = "multi_thread")]

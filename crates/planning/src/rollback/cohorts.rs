@@ -23,15 +23,22 @@ impl Selection {
     }
 
     /// The releases that a resume names. Of several cohorts, these are the paused ones, unless the operator must choose among them.
+    /// By default, a release that is being rolled back stands for its target, if an operator has paused that.
     pub fn to_resume<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Vec<&'c Release>, Invalid> {
+        let or_target = |release: &'c Release| {
+            let target = release.rollout.revert_to.as_ref().and_then(|id| Some(&catalog.releases().get(id)?.body));
+            let is_interrupted = |it: &&Release| it.rollout.state == RolloutState::Paused && !it.rollout.gate_failed;
+            target.filter(is_interrupted).filter(|_| self.version.is_none()).unwrap_or(release)
+        };
         match self.find(catalog, board, Some(RolloutState::Paused))? {
-            Found::Ambiguous(mut paused, choose) => {
+            Found::Ambiguous(all, choose) => {
+                let mut paused = Vec::from_iter(all.into_iter().map(or_target));
                 paused.retain(|it| it.rollout.state == RolloutState::Paused);
                 let own = BTreeSet::from_iter(paused.iter().map(|it| &it.cohort));
                 let parents = BTreeSet::from_iter(own.iter().map(|it| board::without_board(catalog, &self.product, it)));
                 if parents.len() > 1 || own.len() < paused.len() { Err(choose) } else { Ok(paused) }
             }
-            found => found.unambiguous(),
+            found => Ok(found.unambiguous()?.into_iter().map(or_target).collect()),
         }
     }
 }

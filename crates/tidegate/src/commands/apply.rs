@@ -116,9 +116,11 @@ pub fn print_effects(output: Output, written: &Written, is_dry: bool) {
 
 /// Prints the warnings of a write.
 pub fn warn(written: &Written) {
-    // The releases of many boards can all have the same one.
+    // The releases of many boards can all have the same one, and one may only add a sentence to another.
     let mut shown = std::collections::BTreeSet::new();
-    for warning in written.warnings.iter().filter(|warning| shown.insert(&warning.message)) {
+    let is_extended =
+        |own: &str| written.warnings.iter().any(|it| it.message.strip_prefix(own).is_some_and(|rest| rest.starts_with(". ")));
+    for warning in written.warnings.iter().filter(|warning| !is_extended(&warning.message) && shown.insert(&warning.message)) {
         note(format!("warning: {}: {}", warning.code, warning.message));
     }
 }

@@ -67,10 +67,16 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
     // A single release is refused, not skipped, if its failed gate is not acknowledged.
     let resumed = boards::to_resume(named.iter().copied(), *acknowledge || named.len() == 1).0;
     let paused = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.state == RolloutState::Paused);
-    let ids = Vec::from_iter(paused.filter(|it| !resumed.contains(it)).map(|it| &it.id));
-    if let Some(first) = ids.first() {
-        let how = format!("tidegate resume {} --version {first}, with --acknowledge if its gate has failed", selection.product);
-        note(format!("warning: these stay paused: {}; to resume one: {how}", abridged(&ids)));
+    let others = Vec::from_iter(paused.filter(|it| !resumed.contains(it)));
+    if let Some(first) = others.first() {
+        let (product, cohort) = (&first.product, board::without_board(&catalog, &first.product, &first.cohort));
+        let version = version_of(&catalog, first).map_or(first.id.as_str(), |version| version.as_str());
+        let how =
+            format!("tidegate resume {product} --cohort {cohort} --version {version}, with --acknowledge if its gate has failed");
+        note(format!(
+            "warning: these stay paused: {}; to resume one: {how}",
+            abridged(&Vec::from_iter(others.iter().map(|it| &it.id)))
+        ));
     }
     let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
     let release = match named[..] {

@@ -79,8 +79,9 @@ async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promo
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref()).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
     check_stopped(&releases)?;
-    if let Some(unproven) = releases.iter().find(|it| promotion::is_unproven(&catalog, it)) {
-        note(format!("warning: {} has not passed its gates yet", unproven.id));
+    let unproven = Vec::from_iter(releases.iter().filter(|it| promotion::is_unproven(&catalog, it)).map(|it| &it.id));
+    if !unproven.is_empty() {
+        note(format!("warning: the gates of {} have not passed yet", abridged(&unproven)));
     }
     let has_boards = catalog.products().get(&selection.product).is_some_and(|product| product.body.has(Feature::Boards));
     if has_boards || to.contains('=') {

@@ -25,18 +25,26 @@ use crate::{lookup, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// What to print of one rollback. Those of several boards all start before any is followed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    All,
+    Start,
+    Follow,
+}
+
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let only = |release| Rollback { which: which::only(&arguments.which, release), ..arguments.clone() };
     // Without boards, the server resolves the release, so a stop does not wait for a read of the catalog.
     if !which::has_boards(client, &arguments.which).await? {
-        return one(client, output, arguments, false).await;
+        return one(client, output, arguments, Part::All).await;
     }
     let (selection, catalog) = which::read(client, &arguments.which).await?;
     let boards = selection.resolve_boards(&catalog, arguments.which.board.as_deref()).map_err(Failure::usage)?;
     match boards.unwrap_or_default()[..] {
-        [] => one(client, output, arguments, false).await,
-        [release] => one(client, output, &only(release), false).await,
+        [] => one(client, output, arguments, Part::All).await,
+        [release] => one(client, output, &only(release), Part::All).await,
         ref several => of_boards(client, output, arguments, several.iter().copied().map(only).collect()).await,
     }
 }
@@ -46,9 +54,10 @@ async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut bo
     let question = format!("Withdrawing is permanent. Roll back {} boards?", boards.len());
     confirm::unless(arguments.yes || arguments.dry_run, &question)?;
     let (mut outcome, mut changes) = (Ok(()), Vec::new());
+    let start = if arguments.no_wait { Part::All } else { Part::Start };
     for board in &mut boards {
         (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);
-        match one(client, output, board, false).await {
+        match one(client, output, board, start).await {
             Err(Failure::AwaitsReview(id, _)) => changes.push(id),
             result => keep_refusal(&mut outcome, result)?,
         }
@@ -67,7 +76,7 @@ async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut bo
     }
     for board in boards.iter_mut().filter(|_| waits) {
         board.no_wait = false;
-        keep_refusal(&mut outcome, one(client, output, board, true).await)?;
+        keep_refusal(&mut outcome, one(client, output, board, Part::Follow).await)?;
     }
     outcome
 }
@@ -85,15 +94,14 @@ fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
     }
 }
 
-/// `is_described` if this command has printed the plan before.
-async fn one(client: &Client, output: Output, arguments: &Rollback, is_described: bool) -> Outcome {
+async fn one(client: &Client, output: Output, arguments: &Rollback, part: Part) -> Outcome {
     let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let bake = arguments.bake.as_deref().map(|text| time::duration("--bake", text)).transpose()?;
     let mut request = request(arguments);
     let is_asked = !arguments.yes && confirm::is_interactive();
     // Counting a large fleet takes a moment, which only a person who is asked has.
     let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
-    if is_described {
+    if part == Part::Follow {
         note(format!("following the rollback of {}", plan.release));
     } else {
         describe(&plan, arguments.dry_run || is_asked);
@@ -143,7 +151,9 @@ async fn one(client: &Client, output: Output, arguments: &Rollback, is_described
         done => done.map(|_| None)?,
     };
     if arguments.no_wait {
-        report(output, &plan, None);
+        if part != Part::Start {
+            report(output, &plan, None);
+        }
         return Ok(());
     }
     let (mut awaited, mut last, mut named) = (proposal.clone(), None, String::new());
@@ -168,7 +178,7 @@ async fn one(client: &Client, output: Output, arguments: &Rollback, is_described
     }
     match (ending, awaited) {
         (Ok(()), _) => last.as_ref().map_or(Ok(()), Progress::outcome).inspect(|()| {
-            if bake.is_none() {
+            if bake.is_none() && last.as_ref().is_some_and(|progress| !progress.0.devices.is_empty()) {
                 note("the cluster keeps watching them; to wait for that too, repeat the command with --bake DURATION");
             }
         }),

@@ -53,10 +53,11 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
 
     let (mut ticks, mut printed_at, began_at) = (tokio::time::interval(TICK), Instant::now(), Instant::now());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut state = None;
+    let (mut state, mut interrupt) = (None, std::pin::pin!(tokio::signal::ctrl_c()));
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
+            _ = &mut interrupt => break,
             () = stdio::closed() => return Ok(()),
         }
         tick(&listeners, &behaviour, &mut devices).await?;

@@ -14,7 +14,7 @@ use crate::state::{Phase, UserChoices};
 pub enum UserCommand {
     /// Confirm that the installed update works
     Confirm,
-    /// Check now, and install the pending release even outside a maintenance window or after a failure
+    /// Check now, and install the pending release once its stage admits this device, even outside a window or after a failure
     Approve,
     /// Disable updates until `opt-in`
     OptOut,

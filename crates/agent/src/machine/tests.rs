@@ -383,6 +383,17 @@ fn an_approval_ends_if_the_device_is_up_to_date_but_outlasts_a_wait_for_admissio
 }
 
 #[test]
+fn an_approval_covers_the_first_response_but_not_a_release_that_replaces_the_pending_one() {
+    let ask = |release| CheckResponse { install_mode: Some("ask".to_owned()), ..offer(release) };
+    let mut device = Device::new(SERVICE);
+    device.receives(&ask("r1")).now += 1;
+    device.choices(|choices| choices.approved_at_ms = Some(1)).receives(&ask("r2"));
+    assert!(device.machine.may_install());
+    device.receives(&ask("r3")).fetches().receives(&ask("r3"));
+    assert!(device.machine.wanted().is_empty() && !device.machine.early_check().0.is_interactive);
+}
+
+#[test]
 fn user_choices_control_installation() {
     let ask = |is_eligible| CheckResponse { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
     let mut device = Device::new(SERVICE);

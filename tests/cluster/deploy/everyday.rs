@@ -198,7 +198,10 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_sever
     }
     site.run("promote app --cohort old --full --reason test", 0).await;
     for _ in 0..2 {
-        assert_has(&site.run("pause app", 0).await.1, &["stays on offer; to stop it too: tidegate pause app --cohort old"]);
+        assert_has(
+            &site.run("pause app", 0).await.1,
+            &["still on offer: ", "; to stop that too: tidegate pause app --cohort old"],
+        );
         let rows = status(&site).await.0;
         for (version, state) in [("1.5.0", "COMPLETED"), ("2.0.0", "PAUSED"), ("3.0.0", "PAUSED")] {
             let mut own = rows.iter().filter(|row| row.contains(version)).peekable();
@@ -224,7 +227,7 @@ async fn resume_continues_an_interrupted_rollback() {
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["app-1.0.0 is paused; resume that to continue"]);
     assert_has(&site.run("resume app --version 2.0.0", 1).await.1, &["these stay paused: app-1.0.0", "app-2.0.0 is withdrawn"]);
     assert_has(&site.run("resume app", 0).await.0, &["app-1.0.0", "COMPLETED"]);
-    assert_has(&site.run("resume app", 1).await.1, &["app-2.0.0 is withdrawn"]);
+    assert_has(&site.run("resume app", 0).await.1, &["nothing was changed: app-2.0.0 is withdrawn"]);
     assert!(status(&site).await.0.iter().any(|row| row.contains("1.0.0") && row.contains("COMPLETED")), "no device runs it yet");
 }
 
@@ -360,7 +363,7 @@ async fn a_pause_without_a_choice_spares_the_older_version_that_devices_go_back_
         site.run("rollout advance app-2.0.0 --reason tested --yes", 0).await;
     }
     site.run("deploy FILE --product app --version 3.0.0 --to env=prod --no-wait", 0).await;
-    assert_has(&site.run("pause app", 0).await.1, &["app-2.0.0 stays on offer"]);
+    assert_has(&site.run("pause app", 0).await.1, &["still on offer: app-2.0.0"]);
     assert_has(&site.run("rollback app --env prod --no-wait", 0).await.1, &["back to app-2.0.0@prod"]);
     assert_has(&site.run("pause app", 2).await.1, &["choose one"]);
     assert_has(&site.run("pause app --cohort stable", 0).await.1, &["the rollback of app-prod-3.0.0 waits until you resume"]);

@@ -35,7 +35,7 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
     warn_of_others(&catalog, &paused);
     for cohort in BTreeSet::from_iter(others.iter().map(|it| cohort_of(it))) {
         let ids = abridged(&Vec::from_iter(others.iter().filter(|it| cohort_of(it) == cohort).map(|it| &it.id)));
-        note(format!("{ids} stays on offer; to stop it too: tidegate pause {} --cohort {cohort}", selection.product));
+        note(format!("still on offer: {ids}; to stop that too: tidegate pause {} --cohort {cohort}", selection.product));
     }
     Ok(())
 }
@@ -89,7 +89,12 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
     };
     let (on, repeat) = (transition_args(which, release), IfNeeded { if_needed: true });
     if release.rollout.state == RolloutState::RolledBack {
+        let is_rolling_back = release.rollout.revert_to.is_some() && which.number.is_none();
         let (release, product) = (&on.release, which.product());
+        if is_rolling_back && others.is_empty() {
+            note(format!("nothing was changed: {release} is withdrawn for good, and the target of its rollback is not paused"));
+            return Ok(());
+        }
         return Err(Failure::Refused(format!(
             "ILLEGAL_TRANSITION: {release} is withdrawn, which is permanent. Deploy a new version, resume another with --version, \
              or follow its rollback with `tidegate rollback {product} --version {release}`"

@@ -93,7 +93,7 @@ fn from_parent<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
 #[cold]
 fn after_move<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
     let (view, request) = (context.view, context.facts.request);
-    if let Some(id) = present(request.release) {
+    if let Some(id) = request.release.filter(|id| ReleaseId::is_valid(id)) {
         return from_release(context, id);
     }
     let version = match context.bundle {

@@ -24,7 +24,7 @@ impl<'c> Device<'c> {
     pub(crate) fn reports(&self, release: &'c Release) -> bool {
         let has = |text: Option<String>| text.is_some() && self.text_of(release).map(|own| own.replace(' ', "+")) == text;
         let of_bundle = || Some(bare(self.known_bundle(&release.bundle)?.version.as_ref()?.as_str()).replace(' ', "+"));
-        match (self.request.release.filter(|id| !id.is_empty()), &self.bundle) {
+        match (self.request.release.filter(|id| tidegate_model::ReleaseId::is_valid(id)), &self.bundle) {
             (Some(id), _) => release.id.as_str() == id,
             (None, Some(id)) => release.bundle.as_str() == id && has(of_bundle()),
             (None, None) => self.product.version_identifies_release == Some(true) && has(self.text()),

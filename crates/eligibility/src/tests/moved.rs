@@ -54,6 +54,7 @@ fn a_moved_device_goes_back_to_its_own_cohorts_release_of_the_target() {
     for request in requests() {
         world.expect(&request, after(0), Reason::OfferRevert, "r1");
     }
+    world.expect(&Request { release: Some("no id!"), version: Some("2.0.0"), ..ask() }, after(0), Reason::OfferRevert, "r1");
     let broken = Request { attributes: &[(UNHEALTHY_ATTRIBUTE, "r12")], ..ask() };
     world.expect(&Request { release: Some("r11"), ..broken }, after(0), Reason::OfferRevert, "r1");
     world.expect(&Request { version: Some("1.0.0"), ..broken }, after(0), Reason::OfferRevert, "r1");

@@ -235,9 +235,9 @@ impl LogWriter {
     }
 
     fn publish_waiting(&self, is_waiting: bool) {
-        if std::mem::replace(&mut self.shared.lock().space.is_waiting, is_waiting) != is_waiting {
+        if self.shared.lock().space.is_waiting != is_waiting {
             tracing::warn!(is_waiting, dir = %self.dir.display(), "log waits for disk space");
-            self.publish_space();
+            self.publish(Some(is_waiting));
         }
     }
 
@@ -287,13 +287,19 @@ impl LogWriter {
     }
 
     pub(crate) fn publish_space(&self) {
+        self.publish(None);
+    }
+
+    /// Changes all fields under one lock, so that no reader sees a waiting log above its low mark.
+    fn publish(&self, is_waiting: Option<bool>) {
         let free_segments = u32::try_from(self.pool.ready()).unwrap_or(u32::MAX);
         let mut inner = self.shared.lock();
-        let below_low_mark = inner.space.is_waiting || free_segments < self.low_mark && self.pool.is_starved();
+        let is_waiting = is_waiting.unwrap_or(inner.space.is_waiting);
+        let below_low_mark = is_waiting || free_segments < self.low_mark && self.pool.is_starved();
         if inner.space.below_low_mark != below_low_mark {
             tracing::warn!(below_low_mark, free_segments, dir = %self.dir.display(), "log space changed");
         }
-        inner.space = Space { free_segments, below_low_mark, ..inner.space };
+        inner.space = Space { free_segments, below_low_mark, is_waiting };
     }
 
     /// Blocks until all handles are dropped and the queue is empty, or until a fault. Waits on a full disk.

@@ -4,7 +4,8 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use clap::{Args, Subcommand};
+use clap::error::ErrorKind;
+use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
 use tidegate_platform::Platform;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -22,7 +23,7 @@ use crate::{self_update, services};
 
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail.
 #[derive(Debug, Clone, Args)]
-#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(subcommand_negates_reqs = true)]
 pub struct Arguments {
     /// Data directory of the agent
     #[arg(long, global = true, env = "TIDEGATE_DIR", default_value = "/var/lib/tidegate-agent", value_name = "DIR")]
@@ -33,12 +34,44 @@ pub struct Arguments {
     /// Log level: off, error, warn, info or debug
     #[arg(long, global = true, default_value = "info", value_name = "LEVEL")]
     pub log_level: LevelFilter,
+    #[command(flatten)]
+    _only_global_flags_before_command: OnlyGlobalFlags,
     /// The flags of `run`, when no command is given.
     #[command(flatten)]
     pub run: RunArguments,
     /// The command, if any.
     #[command(subcommand)]
     pub command: Option<Command>,
+}
+
+/// Rejects the flags of `run` before a command, which would ignore them. clap's own setting rejects global flags too.
+#[derive(Debug, Clone)]
+struct OnlyGlobalFlags;
+
+impl FromArgMatches for OnlyGlobalFlags {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let has_flags = RunArguments::group_id().is_some_and(|group| matches.contains_id(group.as_str()));
+        match matches.subcommand_name().filter(|_| has_flags) {
+            Some(name) => {
+                Err(clap::Error::raw(ErrorKind::ArgumentConflict, format!("the flags of `run` cannot precede `{name}`")))
+            }
+            None => Ok(Self),
+        }
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(drop)
+    }
+}
+
+impl Args for OnlyGlobalFlags {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        command
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        command
+    }
 }
 
 /// Commands of the agent.
@@ -188,9 +221,11 @@ mod tests {
         assert!(plain.command.is_none());
         let settings = plain.run.settings(plain.dir).unwrap();
         assert_eq!((settings.upstreams.len(), settings.rules.mode), (2, Mode::Service { is_beside: true }));
-        let word = Cli::try_parse_from(["agent", "run", "--dir", "/x"].iter().chain(&RUN)).unwrap().arguments;
-        assert!(matches!(word.command, Some(Command::Run(run)) if run.product.as_deref() == Some("p")));
-        assert_eq!(word.dir, PathBuf::from("/x"));
+        for start in [["agent", "run", "--dir", "/x"], ["agent", "--dir", "/x", "run"]] {
+            let word = Cli::try_parse_from(start.iter().chain(&RUN)).unwrap().arguments;
+            assert!(matches!(word.command, Some(Command::Run(run)) if run.product.as_deref() == Some("p")));
+            assert_eq!(word.dir, PathBuf::from("/x"));
+        }
     }
 
     #[test]
@@ -198,7 +233,7 @@ mod tests {
         let outer = Outer::try_parse_from(["outer", "agent", "--ca", "/ca.pem"].iter().chain(&RUN)).unwrap();
         let OuterCommand::Agent(agent) = outer.command;
         assert_eq!(agent.run.ca, Some(PathBuf::from("/ca.pem")));
-        let outer = Outer::try_parse_from(["outer", "agent", "status", "--dir", "/x"]).unwrap();
+        let outer = Outer::try_parse_from(["outer", "--ca", "/ca.pem", "agent", "--dir", "/x", "status"]).unwrap();
         let OuterCommand::Agent(agent) = outer.command;
         assert!(matches!(agent.command, Some(Command::Status)));
         <Outer as clap::CommandFactory>::command().debug_assert();
@@ -211,6 +246,7 @@ mod tests {
             ("agent --product p --upstream http://a", "--run"),
             ("agent --product p --upstream http://a --run --install x", "cannot be used with"),
             ("agent --product p --upstream http://a --run --beside --health-port 1", "cannot be used with"),
+            ("agent --root r.json run --product p --upstream http://a --run", "cannot precede `run`"),
             ("agent defer 5", "must be a number with"),
             ("agent --product p --upstream http://a --run --with x", "NAME=VALUE"),
             ("agent --product p --upstream http://a --run --with env!=prod", "uses an operator"),

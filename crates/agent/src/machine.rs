@@ -169,6 +169,11 @@ impl Machine {
         if now < saved {
             machine.clock_stepped(now - saved);
         }
+        // An operator who has fixed the credential or the upstream restarts the agent, and must not wait for the backoff.
+        if machine.state.checks.failures > 0 {
+            machine.check_by(now);
+            machine.state.report_due_ms = now;
+        }
         machine.assume_built_in();
         machine.resume(observed, now);
         machine

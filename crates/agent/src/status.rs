@@ -45,6 +45,8 @@ pub struct Status {
     pub is_opted_out: bool,
     /// Until when nothing is installed.
     pub deferred_until: Option<String>,
+    /// When an unused `approve` expires.
+    pub approved_until: Option<String>,
     /// Number of queued install events.
     pub events_waiting: usize,
     /// The last error.
@@ -103,6 +105,7 @@ impl Status {
             next_check_at: instant(state.checks.due_ms.max(now)),
             is_opted_out: dir.choices().is_opted_out,
             deferred_until: state.user.deferred_until_ms.and_then(instant),
+            approved_until: state.user.approved_until_ms.and_then(instant),
             events_waiting: state.events.len(),
             error: state
                 .last_error
@@ -206,6 +209,10 @@ fn state_name(update: &Update, state: &State) -> &'static str {
         Phase::Installing { .. } => "being installed",
         Phase::Confirming { .. } => "waits for confirm",
         Phase::Fetching | Phase::Ready if state.user.applied.is_opted_out => "opted out",
+        // Only a check outside the window is told to download ahead, and `approve` bypasses the window.
+        Phase::Fetching | Phase::Ready if update.is_early && state.checks.reason.as_deref() == Some("NOT_IN_PHASE") => {
+            "waits for its stage to admit this device"
+        }
         Phase::Fetching | Phase::Ready if !update.is_offered => "not offered any more",
         Phase::Ready if update.is_early => "downloaded, and waits for the maintenance window",
         Phase::Fetching => "downloading",
@@ -289,6 +296,9 @@ impl fmt::Display for Status {
         if let Some(until) = self.state.user.deferred_until_ms {
             line("deferred", format!("ends {}", relative_time((until - self.now).max(0))))?;
         }
+        if let Some(until) = self.state.user.approved_until_ms {
+            line("approved", format!("installs once it is offered; expires {}", relative_time((until - self.now).max(0))))?;
+        }
         if self.events_waiting > 0 {
             let cause = self.state.report_error.as_ref().map(|error| format!(": {}", sanitize(error))).unwrap_or_default();
             line("events", format!("{} not delivered yet{cause}", self.events_waiting))?;
@@ -351,7 +361,7 @@ mod tests {
             reason: Some("OFFER_LATEST".to_owned()),
             ..CheckSchedule::default()
         };
-        let state = State {
+        let mut state = State {
             device: Some("dev-1".to_owned()),
             installed: Some(Installed { target: target("os-1", "1"), sha256: None, run: Run::default() }),
             update: Some(update),
@@ -380,5 +390,11 @@ last error  DOWNLOAD_FAILED: cut, 2 h ago
         let json: Value = serde_json::from_str(&status.to_json()).unwrap();
         assert_eq!((json["pending"]["release"].as_str(), json["pending"]["bytes"].as_u64()), (Some("os-2"), Some(50)));
         assert_eq!(json["asks_again_at"], "1970-01-01T02:50:40Z");
+
+        state.update.iter_mut().for_each(|update| (update.is_early, update.is_offered) = (true, false));
+        (state.checks.reason, state.user.approved_until_ms) = (Some("NOT_IN_PHASE".to_owned()), Some(now + 7_200_000));
+        dir.save(&state).unwrap();
+        let text = Status::read(&dir, now).unwrap().to_string();
+        assert!(text.contains("waits for its stage to admit this device") && text.contains("offered; expires in 2 h"), "{text}");
     }
 }

@@ -394,6 +394,17 @@ fn an_approval_covers_the_first_response_but_not_a_release_that_replaces_the_pen
 }
 
 #[test]
+fn a_restart_ends_a_backoff_but_not_the_check_interval() {
+    let mut device = Device::new(SERVICE);
+    device.receives(&nothing("UP_TO_DATE"));
+    let mut device = device.restarted(None);
+    assert!(device.machine.due_check(device.now).is_none());
+    device.machine.unauthenticated("no credential", device.now, 0);
+    let device = device.restarted(None);
+    assert!(device.machine.due_check(device.now).is_some());
+}
+
+#[test]
 fn user_choices_control_installation() {
     let ask = |is_eligible| CheckResponse { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
     let mut device = Device::new(SERVICE);

@@ -3,7 +3,7 @@
 use tidegate_machine::lifecycle;
 use tidegate_machine::stages::last_stage_is_for_everybody;
 use tidegate_model::withdrawal::rollback_since;
-use tidegate_model::{Ppm, named_enum};
+use tidegate_model::{Ppm, Release, RolloutState, named_enum};
 
 use super::{Cause, State, Status};
 
@@ -39,6 +39,8 @@ named_enum! {
         CheckDevices = "CHECK_DEVICES",
         /// Find out where the installations stand.
         CheckOutcomes = "CHECK_OUTCOMES",
+        /// Resume the target of a rollback, which an operator has paused.
+        ResumeTarget = "RESUME_TARGET",
         /// Find out why the target of a rollback is stopped.
         CheckTarget = "CHECK_TARGET",
         /// Find out why the Prometheus query has no result.
@@ -64,6 +66,7 @@ impl Action {
             | Self::CheckCluster
             | Self::CheckHolds
             | Self::CheckDevices
+            | Self::ResumeTarget
             | Self::CheckTarget
             | Self::CheckQuery
             | Self::CheckOutcomes => None,
@@ -80,7 +83,10 @@ impl Status<'_> {
             _ if self.stale_rollback.is_some() => Some(Action::Undo),
             _ if self.has(Cause::RollbackFailed) => Some(Action::CheckOutcomes),
             // `undo` would choose another target, and so go back a second version.
-            _ if self.has(Cause::RevertBlocked) && rollback_since(&self.release.rollout).is_some() => Some(Action::CheckTarget),
+            _ if self.has(Cause::RevertBlocked) && rollback_since(&self.release.rollout).is_some() => {
+                let is_interrupted = self.paused_revert_target().is_some_and(|it| !it.rollout.gate_failed);
+                Some(if is_interrupted { Action::ResumeTarget } else { Action::CheckTarget })
+            }
             // `undo` would also widen a partial revert to all devices.
             _ if self.has(Cause::RevertBlocked) => (self.release.rollout.revert_share == Ppm::EVERYBODY).then_some(Action::Undo),
             _ if self.has(Cause::RollbackIncomplete) => Some(Action::Undo),
@@ -145,6 +151,12 @@ impl Status<'_> {
         }
     }
 
+    /// The paused release that blocks its revert: the target, or the release of which that is a copy.
+    pub(super) fn paused_revert_target(&self) -> Option<&Release> {
+        let blocked = self.conditions.iter().find(|it| it.cause == Cause::RevertBlocked)?;
+        Some(&self.catalog.releases().get(self.object_id(blocked))?.body).filter(|it| it.rollout.state == RolloutState::Paused)
+    }
+
     /// The command line for the suggested action.
     #[must_use]
     pub fn command(&self) -> Option<String> {
@@ -172,6 +184,7 @@ impl Status<'_> {
             Action::RemoveHold => format!("delete hold {id}"),
             Action::RepairBundle if self.cause() == Cause::FilesMissing => "explain files-missing".to_owned(),
             Action::RepairBundle => format!("get bundle {}", self.release.bundle),
+            Action::ResumeTarget => format!("resume {} --version {}", self.release.product, self.paused_revert_target()?.id),
             Action::CheckTarget => format!("rollout status {}", self.release.rollout.revert_to.as_ref()?),
             Action::CheckQuery => format!("get policy {id}"),
             Action::CheckCluster => "doctor".to_owned(),

@@ -211,8 +211,11 @@ impl Status<'_> {
                 )
             }
             Some(to) if self.has(Cause::RevertBlocked) => {
-                let is_paused = self.catalog.releases().get(to).is_some_and(|it| it.body.rollout.state == RolloutState::Paused);
-                let why = if is_paused { "is paused; resume that to continue the rollback" } else { "cannot be offered" };
+                let why = match self.paused_revert_target() {
+                    Some(paused) if paused.id == *to => "is paused; resume that to continue the rollback",
+                    Some(paused) => &format!("is a copy of {}, which is paused; resume that to continue the rollback", paused.id),
+                    None => "cannot be offered",
+                };
                 format!("Withdrawn{because}; devices that installed it keep it, because its revert target {to} {why}.")
             }
             Some(to) => {

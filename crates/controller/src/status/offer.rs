@@ -61,8 +61,10 @@ fn revert_limits(inputs: &Statuses, status: &Status<'_>) -> Vec<Condition> {
         return [by_target(Cause::RollbackFailed)].into_iter().chain(unsigned).chain(incomplete).collect();
     }
     let restrictions = inputs.restrictions().on(catalog, target);
-    if !can_revert_to(catalog, target) || restrictions.iter().any(|it| it.cause == Cause::OriginPaused) {
-        return [by_target(Cause::RevertBlocked)].into_iter().chain(incomplete).collect();
+    let paused_origin = restrictions.iter().find(|it| it.cause == Cause::OriginPaused).and_then(|it| it.object.clone());
+    let blocker = if can_revert_to(catalog, target) { paused_origin } else { Some(ObjectRef::Release(target.id.clone())) };
+    if let Some(blocker) = blocker {
+        return [Cause::RevertBlocked.by(blocker)].into_iter().chain(incomplete).collect();
     }
     let staged =
         (continuous::has_stages(catalog, target) && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));

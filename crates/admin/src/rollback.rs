@@ -183,7 +183,7 @@ async fn progress(
     let bad = releases.first().and_then(|id| snapshot.catalog().releases().get(id)).cloned();
     let signed = SignedDowngrades::new(node.replica.published()?.state.trust().clone());
     let downgrade = |id: &ReleaseId| Downgrade::of(snapshot.catalog(), &ObjectRef::Release(id.clone()));
-    let is_signed = releases.first().and_then(downgrade).is_none_or(|it| signed.refusal(&it).is_none());
+    let is_signed = releases.first().and_then(downgrade).is_none_or(|it| signed.refusals(&it).is_empty());
     let scan = bad.as_ref().and_then(|bad| RollbackScan::new(snapshot, &bad.body.id, releases, is_signed));
     let Some((bad, scan)) = bad.zip(scan) else { return Ok(admin::RollbackProgress::default()) };
     // A count for the plan must not be taken for one of the rollback in progress.

@@ -33,15 +33,15 @@ impl SignedDowngrades {
         Self { trust, targets: Mutex::default() }
     }
 
-    /// Why agents refuse the downgrade; `None` if they accept it, or the product is not signed.
-    pub fn refusal(&self, downgrade: &Downgrade<'_>) -> Option<String> {
+    /// Why agents refuse the downgrade, in the order of the remedies; empty if they accept it, or the product is not signed.
+    pub fn refusals(&self, downgrade: &Downgrade<'_>) -> Vec<String> {
         let product = downgrade.product;
         let verify = || {
             let repository = self.trust.products.get(product)?.repository.as_ref()?;
             Targets::verify(&Root::verify(&repository.roots).ok()?, product.as_str(), &repository.targets.json).ok()
         };
         let mut targets = self.targets.lock().unwrap_or_else(PoisonError::into_inner);
-        downgrade.refusal(targets.entry(product.clone()).or_insert_with(verify).as_ref()?)
+        targets.entry(product.clone()).or_insert_with(verify).as_ref().map(|it| downgrade.refusals(it)).unwrap_or_default()
     }
 }
 
@@ -63,23 +63,23 @@ impl<'c> Downgrade<'c> {
         to(&withdrawn.product, Some(version(&withdrawn.bundle)?), &release(withdrawn.rollout.revert_to.as_ref()?)?.bundle)
     }
 
-    fn refusal(&self, targets: &Targets) -> Option<String> {
+    fn refusals(&self, targets: &Targets) -> Vec<String> {
         let Self { product, to, .. } = *self;
         if let Some(offered) = targets.statement(to) {
-            return self.refusal_of_signed(offered, targets);
+            return Vec::from_iter(self.refusal_of_signed(offered, targets));
         }
         if !self.has_files {
-            return Some(format!(
+            return vec![format!(
                 "agents with --root refuse {to}, which has no file to sign; go back to a version that has one, or deploy a higher version than they run"
-            ));
+            )];
         }
         // Once signed, it has the product's version scheme. Assuming the highest epoch leaves no running version out.
         let any = targets.files.values().map(|file| &file.statement).max_by_key(|it| it.security_epoch);
         let then = any.and_then(|it| self.refusal_of_signed(&Statement { version: to.to_owned(), ..it.clone() }, targets));
-        Some(format!(
-            "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to} --product {product} --keys DIR --file FILE`{}",
-            then.map(|refusal| format!(". After that, {refusal}")).unwrap_or_default()
-        ))
+        let unsigned = format!(
+            "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to} --product {product} --keys DIR --file FILE`"
+        );
+        [unsigned].into_iter().chain(then).collect()
     }
 
     /// Applies the agent's rule. The cluster itself offers no lower security epoch.

@@ -37,7 +37,7 @@ impl Events {
         let signed = crate::SignedDowngrades::new(state.trust().clone());
         let mut statuses = Statuses::new(state, now).with_recent_waits(waits).refusing_reverts(move |catalog, release| {
             let downgrade = crate::Downgrade::of(catalog, &tidegate_model::ObjectRef::Release(release.id.clone()));
-            signed.refusal(&downgrade?)
+            Some(signed.refusals(&downgrade?).join(". After that, ")).filter(|text| !text.is_empty())
         });
         if self.unavailable_reason().is_none() {
             statuses = statuses.with_health(&self.evidence());

@@ -18,7 +18,7 @@ pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
 pub use clones::of_clone;
 pub use cluster::{NodeProbe, of_cluster, of_members};
 pub use context::of_context;
-pub use discards::{discards_summary, is_locked_out, of_discards};
+pub use discards::{discards_summary, has_recovered, is_recent_refusal, of_discards};
 pub use expiries::of_expiries;
 pub use freeze::of_freeze;
 pub use held::of_held;

@@ -11,7 +11,7 @@ use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::continuous::successors;
 use tidegate_model::{
     Catalog, CohortId, Command, HoldKind, HoldScope, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage,
-    Transition, Updater, Verb, environment, policy_of, version_of,
+    Transition, Updater, Verb, board, environment, policy_of, version_of,
 };
 
 use crate::graph;
@@ -31,23 +31,17 @@ pub struct Selection {
 
 /// The releases that a [`Selection`] names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found<'c> {
-    /// One, for all boards.
-    Single(&'c Release),
-    /// Those of the boards of one cohort.
-    Boards(Vec<&'c Release>),
-    /// The candidates, and the error that asks the operator to choose.
-    Ambiguous(Vec<&'c Release>, Invalid),
+pub struct Found<'c> {
+    /// One for all boards, those of the boards of one cohort, or the candidates if the operator must choose.
+    releases: Vec<&'c Release>,
+    /// The error that asks the operator to choose.
+    ambiguity: Option<Invalid>,
 }
 
 impl<'c> Found<'c> {
     /// At least one release, unless the operator must choose.
     pub fn unambiguous(self) -> Result<Vec<&'c Release>, Invalid> {
-        match self {
-            Self::Single(release) => Ok(vec![release]),
-            Self::Boards(releases) => Ok(releases),
-            Self::Ambiguous(_, choose) => Err(choose),
-        }
+        self.ambiguity.map_or(Ok(self.releases), Err)
     }
 }
 
@@ -92,20 +86,15 @@ impl Selection {
     }
 
     fn find_unsplit<'c>(&self, catalog: &'c Catalog) -> Result<Found<'c>, Invalid> {
-        match &self.matches(catalog)?[..] {
-            [release] => self.require_own_environment(catalog, release).map(|()| Found::Single(release)),
-            several => {
-                let state = |it: &Release| if it.rollout.state == RolloutState::RolledBack { ", withdrawn" } else { "" };
-                let names = Vec::from_iter(several.iter().map(|it| format!("{} in cohort {}{}", it.id, it.cohort, state(it))));
-                let flags = if self.version.is_some() {
-                    "--env, --cohort, or its ID as --version"
-                } else {
-                    "--env, --cohort or --version"
-                };
-                let rule = format!("has several releases that match ({}): choose one with {flags}", names.join(", "));
-                Ok(Found::Ambiguous(several.to_vec(), Invalid::new("product", self.product.as_str(), rule)))
-            }
+        let releases = self.matches(catalog)?;
+        if let [release] = releases[..] {
+            return self.require_own_environment(catalog, release).map(|()| Found { releases, ambiguity: None });
         }
+        let state = |it: &Release| if it.rollout.state == RolloutState::RolledBack { ", withdrawn" } else { "" };
+        let names = Vec::from_iter(releases.iter().map(|it| format!("{} in cohort {}{}", it.id, it.cohort, state(it))));
+        let flags = if self.version.is_some() { "--cohort, or its ID as --version" } else { "--cohort or --version" };
+        let rule = format!("has several releases that match ({}): choose one with {flags}", names.join(", "));
+        Ok(Found { releases, ambiguity: Some(Invalid::new("product", self.product.as_str(), rule)) })
     }
 
     /// The published releases that it may mean; at least one.
@@ -252,9 +241,12 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         let others = others.filter(|it| it.cohort != release.cohort && !copies.contains(&it.id) && it.next.is_none());
         notices.extend(others.filter(|it| it.linked && crate::promotion::is_promotable(it)).map(|other| {
             let has_way_back = rollback::plan(catalog, other, Target::Default, false).is_ok();
-            let (cohort, next) =
-                (&other.cohort, if has_way_back { "take it back too: tidegate rollback" } else { "stop it too: tidegate pause" });
-            format!("cohort {cohort} still offers this version; to {next} {product} --cohort {cohort}")
+            let next = if has_way_back { "take it back too: tidegate rollback" } else { "stop it too: tidegate pause" };
+            let cohort = board::without_board(catalog, product, &other.cohort);
+            // The same for all boards, so that it is printed once.
+            let boards = version_of(catalog, other).filter(|_| *cohort != other.cohort);
+            let boards = boards.map(|version| format!(" --version {version}, with --board for one board")).unwrap_or_default();
+            format!("cohort {cohort} still offers this version; to {next} {product} --cohort {cohort}{boards}")
         }));
         notices.extend(window_notice(catalog, release));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| product.body.updaters());

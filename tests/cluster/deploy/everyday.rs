@@ -208,7 +208,7 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_sever
             assert!(own.peek().is_some() && own.all(|row| row.contains(state)), "{rows:?}");
         }
     }
-    assert_has(&site.run("resume app", 2).await.1, &["several cohorts", "choose one with --env or --cohort"]);
+    assert_has(&site.run("resume app", 2).await.1, &["several cohorts", "choose one with --cohort"]);
     assert_has(
         &site.run("resume app --cohort beta", 0).await.1,
         &["resumed 2 rollouts", "resume app --cohort stable --version 2.0.0,"],
@@ -219,12 +219,52 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_sever
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn boards_in_the_same_state_share_their_advice_warnings_and_table() {
+    let site = Site::start("").await;
+    site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    let deploy = |version, cohort| {
+        format!(
+            "deploy {file},board=pi {file},board=gw {file},board=nuc --product app --version {version} --cohort {cohort} --no-wait"
+        )
+    };
+    site.run(&deploy("2.0.0", "stable"), 0).await;
+    let (_, warnings) = site.run("promote app --full --reason test", 0).await;
+    assert!(warnings.matches("LAST_GATE_SKIPPED").count() == 1 && warnings.contains("; likewise app-2.0.0:"), "{warnings}");
+    site.run(&deploy("3.0.0", "stable"), 0).await;
+    site.run("pause app", 0).await;
+    assert_eq!(status(&site).await.1, 1);
+    let advice = "Likewise in stable:nuc, stable:pi. Next: tidegate resume app --cohort stable --version 3.0.0\n";
+    assert_has(&site.run("status", 0).await.0, &[advice]);
+    site.run("resume app --board pi", 0).await;
+    assert_has(&site.run("status", 0).await.0, &["Likewise in stable:nuc. Next: tidegate resume app --version app-3.0.0:gw\n"]);
+    site.run("resume app", 0).await;
+    site.run("promote app --to beta", 0).await;
+    for _ in 0..2 {
+        let (table, notes) = site.run("rollback app --cohort stable", 0).await;
+        assert_eq!((table.lines().count(), notes.matches("still offers this version").count()), (4, 1), "{table}{notes}");
+    }
+    assert_has(&site.run("resume app --cohort stable", 0).await.1, &["nothing was changed: app-3.0.0:gw, ", " are withdrawn"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_trust_setting_says_that_it_is_in_effect() {
+    let site = Site::start("").await;
+    for verdict in ["done: ", "already in effect: "] {
+        assert_has(&site.run("trust set --product app --device-identity observe", 0).await.1, &[verdict]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn resume_continues_an_interrupted_rollback() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     site.run("rollback app --no-wait", 0).await;
     site.run("pause app --version 1.0.0", 0).await;
-    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["app-1.0.0 is paused; resume that to continue"]);
+    assert_has(
+        &site.run("rollout status app-2.0.0", 0).await.0,
+        &["app-1.0.0 is paused; resume that to continue", "tidegate resume app --version app-1.0.0"],
+    );
     assert_has(&site.run("resume app --version 2.0.0", 1).await.1, &["these stay paused: app-1.0.0", "app-2.0.0 is withdrawn"]);
     assert_has(&site.run("resume app", 0).await.0, &["app-1.0.0", "COMPLETED"]);
     assert_has(&site.run("resume app", 0).await.1, &["nothing was changed: app-2.0.0 is withdrawn"]);

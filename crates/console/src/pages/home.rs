@@ -154,7 +154,8 @@ async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
     let mut items = Vec::from_iter((!lines.is_empty()).then_some(item));
     for total in &status.discarded_reports {
         if items.len() < SUMMARY_ROWS
-            && diagnosis::is_locked_out(total, super::cluster::latest_device(cx, total).await.as_ref(), cx.view.now)
+            && diagnosis::is_recent_refusal(total, cx.view.now)
+            && !diagnosis::has_recovered(total, super::cluster::latest_device(cx, total).await.as_ref())
         {
             let text = text::sentence(&cx.clock.message(&diagnosis::of_discards(total, None).found));
             let (subject, href) = (total.product.clone(), "/cluster".to_owned());

@@ -9,15 +9,14 @@ use crate::diagnosis::Finding;
 /// Devices without a credential need attention for this long after their last request.
 const RECENT_MS: i64 = 3_600_000;
 
-/// Whether devices are still being refused. `latest` is the one that `total` names, if it is known.
-pub fn is_locked_out(total: &DiscardedReports, latest: Option<&KnownDevice>, now: Timestamp) -> bool {
-    total.unauthenticated + total.unauthenticated_checks > 0
-        && total.last_at_ms > now.as_millis() - RECENT_MS
-        && !has_recovered(total, latest)
+/// Whether devices were refused recently. They need attention unless [`has_recovered`].
+pub fn is_recent_refusal(total: &DiscardedReports, now: Timestamp) -> bool {
+    total.unauthenticated + total.unauthenticated_checks > 0 && total.last_at_ms > now.as_millis() - RECENT_MS
 }
 
-/// An admitted check proves nothing about reports, which other software may send.
-fn has_recovered(total: &DiscardedReports, latest: Option<&KnownDevice>) -> bool {
+/// Whether `latest`, the device that `total` names, has been admitted since. That proves nothing about reports, which other
+/// software may send.
+pub fn has_recovered(total: &DiscardedReports, latest: Option<&KnownDevice>) -> bool {
     total.unauthenticated_checks > 0
         && total.unauthenticated + total.decommissioned == 0
         && latest.is_some_and(|device| device.seen_at_ms > Some(total.last_at_ms))
@@ -68,7 +67,8 @@ mod tests {
         let checks = DiscardedReports { unauthenticated_checks: 1, last_at_ms: 5_000, ..Default::default() };
         let reports = DiscardedReports { unauthenticated: 1, ..checks.clone() };
         let at = |total, seen_at_ms, now| {
-            is_locked_out(total, Some(&KnownDevice { seen_at_ms, ..Default::default() }), Timestamp::from_secs(now))
+            is_recent_refusal(total, Timestamp::from_secs(now))
+                && !has_recovered(total, Some(&KnownDevice { seen_at_ms, ..Default::default() }))
         };
         assert!(at(&checks, None, 3_604) && at(&checks, Some(5_000), 10) && at(&reports, Some(6_000), 10));
         assert!(!at(&checks, None, 3_605) && !at(&checks, Some(6_000), 10));

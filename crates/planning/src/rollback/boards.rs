@@ -73,12 +73,13 @@ impl Selection {
         let parents: BTreeSet<&CohortId> = found.iter().filter(is_open).map(|it| parent(&it.body)).collect();
         if parents.len() > 1 {
             let names = Vec::from_iter(parents.iter().map(|cohort| cohort.as_str())).join(", ");
-            let rule = format!("has releases in several cohorts ({names}): choose one with --env or --cohort");
+            let rule = format!("has releases in several cohorts ({names}): choose one with --cohort");
             let of = |cohort: &CohortId| Self { cohort: Some(cohort.clone()), ..self.clone() }.find(catalog, board, lagging);
-            let mut all = Vec::from_iter(parents.into_iter().filter_map(|it| of(it).ok()?.unambiguous().ok()).flatten());
+            let each = parents.into_iter().map(of).collect::<Result<Vec<_>, _>>()?;
+            let mut all = Vec::from_iter(each.into_iter().flat_map(|found| found.releases));
             let copies = BTreeSet::from_iter(all.iter().flat_map(|it| tidegate_eligibility::copies(catalog, &it.id)));
             all.retain(|it| !copies.contains(&it.id));
-            return Ok(Some(Found::Ambiguous(all, Invalid::new("product", self.product.as_str(), rule))));
+            return Ok(Some(Found { releases: all, ambiguity: Some(Invalid::new("product", self.product.as_str(), rule)) }));
         }
         let last_added = latest.max_by_key(|(_, created)| *created).map_or(version, |(version, _)| version);
         if self.version.is_none() && lagging.is_none() && last_added != version {
@@ -92,7 +93,7 @@ impl Selection {
         if named.is_empty() {
             Err(Invalid::new("version", version, "is no published release there"))
         } else {
-            Ok(Some(Found::Boards(named)))
+            Ok(Some(Found { releases: named, ambiguity: None }))
         }
     }
 }

@@ -14,7 +14,7 @@ impl Selection {
         board: Option<&str>,
     ) -> Result<(Vec<&'c Release>, Vec<&'c Release>), Invalid> {
         match self.find(catalog, board, Some(RolloutState::Active))? {
-            Found::Ambiguous(all, choose) if self.cohort.is_none() && self.environment.is_none() => {
+            Found { releases: all, ambiguity: Some(choose) } if self.cohort.is_none() && self.environment.is_none() => {
                 let open = Some(in_progress(catalog, &all)).filter(|open| !open.is_empty()).ok_or(choose)?;
                 Ok((open.clone(), super::boards::to_pause(all).into_iter().filter(|it| !open.contains(it)).collect()))
             }
@@ -31,7 +31,7 @@ impl Selection {
             target.filter(is_interrupted).filter(|_| self.version.is_none()).unwrap_or(release)
         };
         match self.find(catalog, board, Some(RolloutState::Paused))? {
-            Found::Ambiguous(all, choose) => {
+            Found { releases: all, ambiguity: Some(choose) } => {
                 let mut paused = Vec::from_iter(all.into_iter().map(or_target));
                 paused.retain(|it| it.rollout.state == RolloutState::Paused);
                 let own = BTreeSet::from_iter(paused.iter().map(|it| &it.cohort));

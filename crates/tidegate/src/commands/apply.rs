@@ -1,11 +1,12 @@
 //! `apply` and `diff`.
 
-use tidegate_client::{Client, Consistency, Effect, Run, Written};
+use tidegate_client::{Client, Consistency, Effect, Run, Warning, Written};
 use tidegate_manifest::print::{self as manifest_print, Value};
 use tidegate_model::ObjectRef;
 use tidegate_planning::{diff, plural};
 
 use crate::cli::{Apply, Diff, Output};
+use crate::commands::backup::abridged;
 use crate::commands::compare;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
@@ -116,12 +117,19 @@ pub fn print_effects(output: Output, written: &Written, is_dry: bool) {
 
 /// Prints the warnings of a write.
 pub fn warn(written: &Written) {
-    // The releases of many boards can all have the same one, and one may only add a sentence to another.
-    let mut shown = std::collections::BTreeSet::new();
-    let is_extended =
-        |own: &str| written.warnings.iter().any(|it| it.message.strip_prefix(own).is_some_and(|rest| rest.starts_with(". ")));
-    for warning in written.warnings.iter().filter(|warning| !is_extended(&warning.message) && shown.insert(&warning.message)) {
-        note(format!("warning: {}: {}", warning.code, warning.message));
+    // The releases of many boards can all have the same one, except for their IDs.
+    let mut alike: Vec<(String, &Warning, Vec<String>)> = Vec::new();
+    for warning in &written.warnings {
+        let id = warning.object.as_ref().map(ObjectRef::id).unwrap_or_default();
+        let pattern = warning.message.replace(&id, "");
+        match alike.iter_mut().find(|(own, first, _)| *own == pattern || first.message == warning.message) {
+            Some((_, first, others)) => others.extend((first.message != warning.message).then_some(id)),
+            None => alike.push((pattern, warning, Vec::new())),
+        }
+    }
+    for (_, first, others) in alike {
+        let likewise = if others.is_empty() { String::new() } else { format!("; likewise {}", abridged(&others)) };
+        note(format!("warning: {}: {}{likewise}", first.code, first.message));
     }
 }
 

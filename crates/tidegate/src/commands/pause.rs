@@ -1,6 +1,6 @@
 //! `pause` and `resume`: the commands of `rollout` for a product's newest release. Repeating them changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_client::{Client, Run};
 use tidegate_machine::limits::BATCH_MAX;
@@ -10,7 +10,7 @@ use tidegate_planning::plural;
 use tidegate_planning::rollback::{boards, cohorts};
 
 use super::backup::abridged;
-use super::rollout::rollout;
+use super::rollout::{render, rollout};
 use super::{apply, which};
 use crate::cli::rollback::{Resume, Which};
 use crate::cli::rollout::IfNeeded;
@@ -23,8 +23,10 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
     let (paused, others) = selection.to_pause(&catalog, which.board.as_deref()).map_err(Failure::usage)?;
     let cohort_of = |it: &Release| board::without_board(&catalog, &it.product, &it.cohort).clone();
     if paused.len() > 1 && paused.iter().any(|it| cohort_of(it) != it.cohort) {
-        let steps = |_: &Release| vec![Verb::Pause];
-        transition_all(client, output, which, &boards::to_pause(paused.iter().copied()), (steps, "paused")).await?;
+        match &boards::to_pause(paused.iter().copied())[..] {
+            [] => note_unchanged(&paused),
+            live => transition_all(client, output, which, live, (|_| vec![Verb::Pause], "paused")).await?,
+        }
     } else {
         for release in &paused {
             let mut on = transition_args(which, release);
@@ -74,7 +76,7 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
         let how =
             format!("tidegate resume {product} --cohort {cohort} --version {version}, with --acknowledge if its gate has failed");
         note(format!(
-            "warning: these stay paused: {}; to resume one: {how}",
+            "warning: these stay paused: {}; to resume {version} in {cohort}: {how}",
             abridged(&Vec::from_iter(others.iter().map(|it| &it.id)))
         ));
     }
@@ -83,6 +85,10 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
         [one] => one,
         [] => {
             note(format!("nothing was changed: no cohort's newest release of {} is paused", which.product()));
+            return Ok(());
+        }
+        _ if resumed.is_empty() => {
+            note_unchanged(&named);
             return Ok(());
         }
         _ => return transition_all(client, output, which, &resumed, (steps, "resumed")).await,
@@ -119,12 +125,17 @@ pub async fn transition_all(
     for batch in commands.chunks(BATCH_MAX) {
         apply::report(output, &client.submit(batch, &client.request_id(), Run::Commit).await?, false);
     }
-    note(if releases.is_empty() {
-        "nothing was changed".to_owned()
-    } else {
-        format!("{done} {}", plural(releases.len(), "rollout"))
-    });
+    note(format!("{done} {}", plural(releases.len(), "rollout")));
     Ok(())
+}
+
+/// Says that the command has changed none of these rollouts, and which state each is in.
+fn note_unchanged(releases: &[&Release]) {
+    let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    releases.iter().for_each(|it| states.entry(render::lifecycle(it.rollout.state)).or_default().push(&it.id));
+    let parts =
+        states.iter().map(|(state, ids)| format!("{} {} {state}", abridged(ids), if ids.len() == 1 { "is" } else { "are" }));
+    note(format!("nothing was changed: {}", Vec::from_iter(parts).join("; ")));
 }
 
 /// The same flags for a command of `rollout`.

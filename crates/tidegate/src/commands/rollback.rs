@@ -1,63 +1,61 @@
 //! `rollback`: prints the plan, applies it, and follows the devices until they are back.
 
+mod printer;
 pub mod progress;
 pub mod review;
 
 use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
-use tidegate_client::{Client, Error, Written};
-use tidegate_manifest::print::Value;
+use tidegate_client::{Client, Error};
 use tidegate_model::continuous::successors;
 use tidegate_model::{Release, ReleaseId, RolloutState, Span};
 use tidegate_planning::plural;
 
+use self::printer::Printer;
 use self::progress::Progress;
 use super::rollout::wait;
-use super::{apply, change, release, which};
+use super::{change, release, which};
 use crate::cli::Output;
 use crate::cli::rollback::Rollback;
 use crate::confirm;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::output::{columns, map, note, print, text};
+use crate::output::note;
 use crate::{lookup, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What to print of one rollback. Those of several boards all start before any is followed.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
-    All,
-    Start,
-    Follow,
-}
-
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let only = |release| Rollback { which: which::only(&arguments.which, release), ..arguments.clone() };
+    let single = &mut Printer::single(output);
     // Without boards, the server resolves the release, so a stop does not wait for a read of the catalog.
     if !which::has_boards(client, &arguments.which).await? {
-        return one(client, output, arguments, Part::All).await;
+        return one(client, single, arguments).await;
     }
     let (selection, catalog) = which::read(client, &arguments.which).await?;
     let boards = selection.resolve_boards(&catalog, arguments.which.board.as_deref()).map_err(Failure::usage)?;
     match boards.unwrap_or_default()[..] {
-        [] => one(client, output, arguments, Part::All).await,
-        [release] => one(client, output, &only(release), Part::All).await,
-        ref several => of_boards(client, output, arguments, several.iter().copied().map(only).collect()).await,
+        [] => one(client, single, arguments).await,
+        [release] => one(client, single, &only(release)).await,
+        ref several => {
+            let mut printer = Printer::boards(output);
+            let outcome = of_boards(client, &mut printer, arguments, several.iter().copied().map(only).collect()).await;
+            printer.finish();
+            outcome
+        }
     }
 }
 
 /// Starts the rollbacks of all boards before it waits for any. One that is refused does not hold up the others.
-async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut boards: Vec<Rollback>) -> Outcome {
+async fn of_boards(client: &Client, printer: &mut Printer, arguments: &Rollback, mut boards: Vec<Rollback>) -> Outcome {
     let question = format!("Withdrawing is permanent. Roll back {} boards?", boards.len());
     confirm::unless(arguments.yes || arguments.dry_run, &question)?;
     let (mut outcome, mut changes) = (Ok(()), Vec::new());
-    let start = if arguments.no_wait { Part::All } else { Part::Start };
     for board in &mut boards {
         (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);
-        match one(client, output, board, start).await {
+        match one(client, printer, board).await {
             Err(Failure::AwaitsReview(id, _)) => changes.push(id),
             result => keep_refusal(&mut outcome, result)?,
         }
@@ -74,17 +72,29 @@ async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut bo
         }
         note(message);
     }
-    for board in boards.iter_mut().filter(|_| waits) {
-        board.no_wait = false;
-        keep_refusal(&mut outcome, one(client, output, board, Part::Follow).await)?;
-    }
-    outcome
+    let deadline = wait::parse_timeout(arguments.max_wait.as_deref())?.and_then(|timeout| Instant::now().checked_add(timeout));
+    let follow_all = async {
+        for board in boards.iter_mut().filter(|_| waits) {
+            let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+            (board.no_wait, board.max_wait) = (false, left.map(|left| format!("{}ms", left.as_millis().max(1))));
+            keep_refusal(&mut outcome, one(client, printer, board).await)?;
+        }
+        Ok(())
+    };
+    let ended = tokio::select! {
+        biased;
+        ended = follow_all => ended,
+        _ = tokio::signal::ctrl_c() => Err(Failure::TimedOut("interrupted, but the rollbacks continue; repeat the command to follow them".to_owned())),
+    };
+    keep_refusal(&mut outcome, ended).and(outcome)
 }
 
-/// Makes the refusal of one board the `outcome`, after printing an earlier one. Other failures end the command.
+/// Makes the refusal of one board the `outcome`, after printing an earlier one. A board that is not finished gives way to any other
+/// failure, and the remaining ones end the command.
 fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
     match result {
-        Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
+        Err(Failure::TimedOut(_)) if outcome.is_err() => Ok(()),
+        Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..) | Failure::TimedOut(_))) => {
             if let Err(earlier) = std::mem::replace(outcome, Err(failure)) {
                 note(format!("error: {earlier}"));
             }
@@ -94,18 +104,14 @@ fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
     }
 }
 
-async fn one(client: &Client, output: Output, arguments: &Rollback, part: Part) -> Outcome {
+async fn one(client: &Client, printer: &mut Printer, arguments: &Rollback) -> Outcome {
     let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let bake = arguments.bake.as_deref().map(|text| time::duration("--bake", text)).transpose()?;
     let mut request = request(arguments);
     let is_asked = !arguments.yes && confirm::is_interactive();
     // Counting a large fleet takes a moment, which only a person who is asked has.
     let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
-    if part == Part::Follow {
-        note(format!("following the rollback of {}", plan.release));
-    } else {
-        describe(&plan, arguments.dry_run || is_asked);
-    }
+    printer.plan(&plan, arguments.dry_run || is_asked);
     let target = plan.target.clone().unwrap_or_default();
     if plan.is_in_effect && request.version.is_none() {
         require_no_failing(client, &plan.release, &target).await?;
@@ -115,7 +121,7 @@ async fn one(client: &Client, output: Output, arguments: &Rollback, part: Part) 
         if let Some(progress) = &progress {
             progress.name_devices(client, &target, false).await;
         }
-        report(output, &plan, progress.as_ref());
+        printer.result(&plan, progress.as_ref());
         return plan.refusal.map_or(Ok(()), |refusal| Err(Failure::Refused(format!("NO_ROLLBACK: {refusal}"))));
     }
     if is_asked && !plan.is_in_effect && plan.refusal.is_none() {
@@ -138,7 +144,7 @@ async fn one(client: &Client, output: Output, arguments: &Rollback, part: Part) 
     }
     let proposal = match done {
         Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
-            report_refused(client, output, &plan).await;
+            printer.refused(client, &plan).await;
             if let Some(review::Awaited { release: target, change, .. }) = review::of_target(client, &release).await {
                 let message = format!("{release} went back to {target}, whose own rollback awaits review as change {change}");
                 return Err(Failure::AwaitsReview(change, message));
@@ -151,19 +157,18 @@ async fn one(client: &Client, output: Output, arguments: &Rollback, part: Part) 
         done => done.map(|_| None)?,
     };
     if arguments.no_wait {
-        if part != Part::Start {
-            report(output, &plan, None);
-        }
+        printer.result(&plan, None);
         return Ok(());
     }
     let (mut awaited, mut last, mut named) = (proposal.clone(), None, String::new());
+    let prefix = printer.prefix(&plan);
     let finished = async {
         if let Some((id, message)) = proposal {
             note(format!("{message}; waiting (it stays open if this command ends)"));
             change::approved(client, id).await?;
             awaited = None;
         }
-        follow(client, &request, &target, (timeout.is_some(), bake.unwrap_or_default()), (&mut last, &mut named)).await
+        follow(client, &request, (&target, &prefix), (timeout.is_some(), bake.unwrap_or_default()), (&mut last, &mut named)).await
     };
     let ending = tokio::select! {
         result = finished => Ok(result?),
@@ -174,12 +179,12 @@ async fn one(client: &Client, output: Output, arguments: &Rollback, part: Part) 
         if named != progress.to_string() {
             progress.name_devices(client, &target, false).await;
         }
-        report(output, &plan, Some(progress));
+        printer.result(&plan, Some(progress));
     }
     match (ending, awaited) {
         (Ok(()), _) => last.as_ref().map_or(Ok(()), Progress::outcome).inspect(|()| {
             if bake.is_none() && last.as_ref().is_some_and(|progress| !progress.0.devices.is_empty()) {
-                note("the cluster keeps watching them; to wait for that too, repeat the command with --bake DURATION");
+                printer.once("the cluster keeps watching them; to wait for that too, repeat the command with --bake DURATION");
             }
         }),
         (Err(_), Some((id, message))) => Err(Failure::AwaitsReview(id, message)),
@@ -227,40 +232,12 @@ fn failure(error: Error) -> Failure {
     release::operation::failure(error)
 }
 
-/// Without a preview, the write itself says whether it needs a review.
-fn describe(plan: &RollbackResponse, is_preview: bool) {
-    let (release, cohort) = (&plan.release, &plan.cohort);
-    match &plan.target {
-        Some(target) if plan.is_in_effect => note(format!("the rollback of {release} to {target} is already in effect")),
-        Some(target) => {
-            let live: Vec<_> =
-                plan.releases.iter().filter(|id| !plan.withdrawn_before.contains(id)).map(String::as_str).collect();
-            note(format!("plan: withdraw {} in cohort {cohort}, and send its devices back to {target}", live.join(" and ")));
-        }
-        None if plan.is_in_effect => {}
-        None => note(format!("plan: only stop {release} in cohort {cohort}")),
-    }
-    if let [_, others @ ..] = &plan.releases[..]
-        && !others.is_empty()
-    {
-        let others =
-            others.iter().map(|id| if plan.withdrawn_before.contains(id) { format!("the withdrawn {id}") } else { id.clone() });
-        note(format!("any devices on {} go back too, and are counted with these", Vec::from_iter(others).join(" or ")));
-    }
-    plan.notices.iter().for_each(|notice| note(format!("warning: {notice}")));
-    if let Some(mut written) = plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()) {
-        written.warnings.retain(|warning| is_preview || warning.code != "REVIEW_REQUIRED");
-        apply::warn(&written);
-    }
-    Progress::of(plan).iter().for_each(note);
-}
-
 /// Waits until no device is expected to go back any more, also through an outage of the cluster. `last` gets each count, and
 /// `named` the one whose devices it has printed.
 async fn follow(
     client: &Client,
     request: &RollbackRequest,
-    target: &str,
+    (target, prefix): (&str, &str),
     (has_deadline, bake): (bool, Span),
     (last, named): (&mut Option<Progress>, &mut String),
 ) -> Outcome {
@@ -285,7 +262,7 @@ async fn follow(
             Err(failure) => return Err(failure),
         };
         if line != shown {
-            note(&line);
+            note(format!("{prefix}{line}"));
             shown = line;
         }
         if let Some(progress) = last.as_ref().filter(|progress| progress.is_finished(has_deadline)) {
@@ -309,28 +286,4 @@ async fn follow(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-/// Prints how far an earlier rollback of the release has come, if there is one.
-async fn report_refused(client: &Client, output: Output, plan: &RollbackResponse) {
-    let Ok(release) = tidegate_model::ReleaseId::new(&plan.release) else { return };
-    let progress = client.rollback_progress(&release).await.ok().filter(|it| !it.devices.is_empty()).map(Progress);
-    if let Some(progress) = &progress {
-        note(format!("{progress}; `tidegate rollout status {release}` names them"));
-    }
-    if output != Output::Table {
-        report(output, plan, progress.as_ref());
-    }
-}
-
-fn report(output: Output, plan: &RollbackResponse, progress: Option<&Progress>) {
-    let optional = |value: &Option<String>| value.as_ref().map_or(Value::Null, text);
-    let value = map([
-        ("release", text(&plan.release)),
-        ("cohort", text(&plan.cohort)),
-        ("target", optional(&plan.target)),
-        ("target_version", optional(&plan.target_version)),
-        ("devices", progress.map_or(Value::Null, Progress::to_value)),
-    ]);
-    print(output, &value, &columns("release, cohort, back to=target"));
 }

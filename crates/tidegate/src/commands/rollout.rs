@@ -151,8 +151,7 @@ async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Move
 
 async fn report_unchanged(client: &Client, output: Output, release: &Release, moved: &Moved) {
     report(output, &release.id, moved, None);
-    let state = if release.rollout.state == RolloutState::RolledBack { "withdrawn" } else { release.rollout.state.as_str() };
-    note(format!("nothing was changed: {} is {state}", release.id));
+    note(format!("nothing was changed: {} is {}", release.id, render::lifecycle(release.rollout.state)));
     if let Some(to) = &release.rollout.revert_to {
         describe_revert(client, &release.id).await;
         note(format!("to interrupt that: tidegate pause {} --version {to}", release.product));
@@ -345,7 +344,7 @@ fn report(output: Output, release: &ReleaseId, moved: &Moved, reach: Option<Opti
     ];
     let mut shown = columns("release, state, rev=version, config_version");
     if let Some(reach) = &reach {
-        shown.extend(columns("stage, share"));
+        shown.extend(columns(if moved.state == Some(RolloutState::Completed) { "share" } else { "stage, share" }));
         let reach = reach.as_ref();
         fields.extend([
             ("stage", text(reach.map_or("", |reach| &reach.stage))),

@@ -57,7 +57,7 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            _ = &mut interrupt => break,
+            _ = &mut interrupt => break note("interrupted; the devices have stopped checking"),
             () = stdio::closed() => return Ok(()),
         }
         tick(&listeners, &behaviour, &mut devices).await?;
@@ -74,6 +74,7 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
             }
         }
         if Instant::now() >= deadline {
+            until.iter().for_each(|release| note(format!("--for has passed before {release} has finished")));
             break;
         }
     }

@@ -11,10 +11,12 @@ use tidegate_manifest::print::Value;
 use tidegate_model::{
     Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, ReleaseId, RolloutState,
 };
-use tidegate_planning::overview::{self, Placement};
+use tidegate_planning::overview::{self, Line, Placement};
+use tidegate_planning::rollback::boards::of_version;
 use tidegate_planning::status::has_cause;
 use tidegate_planning::{diagnosis, holds, plural};
 
+use super::backup::abridged;
 use super::rollout::status::rollback_progress;
 use super::rollout::{fetch, render};
 use super::which;
@@ -85,9 +87,10 @@ async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String
         proposals.unwrap_or_default().into_iter().filter(|it| ProposalState::parse(&it.state) == Some(ProposalState::Open));
     let own = open.filter(|it| product.is_none_or(|id| it.products.iter().any(|own| own == id.as_str())));
     let reviews = own.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
-    let totals = status.iter().flat_map(|status| &status.discarded_reports);
+    let totals =
+        status.iter().flat_map(|status| &status.discarded_reports).filter(|it| diagnosis::is_recent_refusal(it, time::now()));
     let refused = stream::iter(totals.filter(|it| product.is_none_or(|id| id.as_str() == it.product))).filter_map(async |it| {
-        let is_locked_out = diagnosis::is_locked_out(it, lookup::latest_device(client, it).await.as_ref(), time::now());
+        let is_locked_out = !diagnosis::has_recovered(it, lookup::latest_device(client, it).await.as_ref());
         is_locked_out.then(|| {
             format!("{}, and shown for at most an hour from then. Next: tidegate doctor", diagnosis::of_discards(it, None).found)
         })
@@ -130,10 +133,18 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         let stuck = own.iter().filter(|(release, rollout)| {
             needs_attention(release, rollout, placement.own.get(&release.id).is_some_and(|devices| *devices > 0))
         });
+        let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (release, rollout) in stuck {
-            let mut rollout = (*rollout).clone();
+            let causes = Vec::from_iter(rollout.conditions.iter().map(|it| &it.cause));
+            alike.entry((causes, &rollout.action, &release.rollout.reason)).or_default().push((*release, *rollout));
+        }
+        for boards in alike.into_values() {
+            let (release, mut rollout) = (boards[0].0, boards[0].1.clone());
             if has_cause(&rollout, Cause::RollbackIncomplete) && scans.next().is_some() {
                 rollout.message.extend(rollback_progress(client, release).await.map(|progress| format!(" {progress}.")));
+            }
+            if boards.len() > 1 {
+                add_boards(&mut rollout, &catalog, &line, &Vec::from_iter(boards.iter().map(|(release, _)| *release)));
             }
             report.attention.push(format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout)));
         }
@@ -153,6 +164,16 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
     report.attention.extend(freezes(&catalog));
     report.windows.extend(holds::windows(&catalog, time::now()));
     Ok(report)
+}
+
+/// Extends the advice for the first of several `boards` to the others. Its command then names the version, if that has no other board.
+fn add_boards(first: &mut RolloutSummary, catalog: &Catalog, line: &Line<'_>, boards: &[&Release]) {
+    first.message += &format!(" Likewise in {}.", abridged(&Vec::from_iter(boards[1..].iter().map(|it| &it.cohort))));
+    if of_version(catalog, boards[0]).is_ok_and(|all| all.len() == boards.len())
+        && let Some(start) = first.command.strip_suffix(&format!("--version {}", boards[0].id))
+    {
+        first.command = format!("{start}--cohort {} --version {}", line.cohort, line.version);
+    }
 }
 
 /// The devices by cohort and release. If that scan would take too long, each counts in the cohort of its release.

@@ -7,7 +7,7 @@ mod roots;
 pub mod status;
 
 use tidegate_client::Client;
-use tidegate_model::{IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId, TrustChange};
+use tidegate_model::{IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId, ProductTrust, TrustChange};
 use tidegate_planning::diagnosis::{Severity, of_review_quorum};
 
 use super::change::commit;
@@ -50,7 +50,8 @@ async fn set(client: &Client, flags: &SetTrust) -> Outcome {
     }
     let change = is_on(&flags.review).map(ProductChange::Review).or(mode.map(ProductChange::Identity));
     let change = change.unwrap_or(ProductChange::StopSigning);
-    lockout::confirm(client, &ProductId::new(product).map_err(Failure::flag("--product"))?, &change, flags.yes).await?;
+    let id = ProductId::new(product).map_err(Failure::flag("--product"))?;
+    lockout::confirm(client, &id, &change, flags.yes).await?;
     // A caller that may not list the tokens is refused next.
     if change == ProductChange::Review(true)
         && let Ok(tokens) = client.tokens().await
@@ -58,6 +59,15 @@ async fn set(client: &Client, flags: &SetTrust) -> Outcome {
         && risk.severity == Severity::Warning
     {
         note(format!("warning: {}; {}", risk.found, risk.advice));
+    }
+    let before = client.trust(Some(&id), false).await.ok().and_then(|it| status::table(&it).ok()?.get(&id).cloned());
+    let is_so = |it: &ProductTrust| [ProductChange::Review(it.review), ProductChange::Identity(it.identity)].contains(&change);
+    if before.as_deref().is_some_and(is_so) {
+        // The cluster still decides whether the caller may do this.
+        let change = TrustChange::Product { product: id, change };
+        client.change_trust(&change, &client.request_id()).await?;
+        note(format!("already in effect: {change}"));
+        return Ok(());
     }
     change_product(client, product, change).await
 }

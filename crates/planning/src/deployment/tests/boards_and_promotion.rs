@@ -82,6 +82,20 @@ fn a_late_job_does_not_make_its_version_the_newest() {
 }
 
 #[test]
+fn a_pause_of_several_cohorts_includes_one_that_has_the_version_twice() {
+    let mut cluster = with_boards(&[("1.1.0", "pi")]);
+    cluster.apply(BETA);
+    cluster.apply("{kind: bundle, id: plain, product: web, version: 1.1.0}");
+    for id in ["one", "two, previous: one"] {
+        cluster.apply(&format!("{{kind: release, id: {id}, product: web, cohort: beta, bundle: plain, adopt: completed}}"));
+    }
+    let (product, version) = (ProductId::new("web").unwrap(), Some("1.1.0".to_owned()));
+    let all = crate::rollback::Selection { product, environment: None, cohort: None, version };
+    let (paused, others) = all.to_pause(cluster.catalog(), None).unwrap();
+    assert_eq!(Vec::from_iter(paused.iter().chain(&others).map(|it| it.id.as_str())), ["web-1.1.0:pi", "one", "two"]);
+}
+
+#[test]
 fn a_board_that_joins_a_stopped_version_gets_a_warning() {
     let mut cluster = with_boards(&[("1.1.0", "pi")]);
     let warns = |cluster: &Cluster| {

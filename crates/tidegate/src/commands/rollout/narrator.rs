@@ -38,7 +38,8 @@ impl Observation {
 pub struct Narrator {
     state: String,
     advice: Option<String>,
-    counts: String,
+    /// The last two, because a count can alternate, as when slots pass from one absent device to the next.
+    counts: [String; 2],
     counts_due: Duration,
     causes: BTreeSet<String>,
     estimate_due: Duration,
@@ -53,8 +54,8 @@ impl Narrator {
             self.state.clone_from(&now.state);
             lines.push(now.advice.as_ref().map_or_else(|| now.state.clone(), |advice| format!("{}. {advice}", now.state)));
         }
-        if let Some(counts) = now.counts.as_ref().filter(|counts| **counts != self.counts && elapsed >= self.counts_due) {
-            self.counts.clone_from(counts);
+        if let Some(counts) = now.counts.as_ref().filter(|counts| !self.counts.contains(counts) && elapsed >= self.counts_due) {
+            self.counts = [counts.clone(), std::mem::take(&mut self.counts[0])];
             self.counts_due = elapsed + COUNTS_INTERVAL_MIN.max(elapsed / COUNTS_INTERVAL_DIVISOR);
             lines.push(counts.clone());
         }
@@ -103,6 +104,7 @@ mod tests {
             (0..86_400).flat_map(|secs| narrator.lines(&poll(secs), Duration::from_secs(secs))).count()
         };
         assert_eq!(printed(|secs| secs / 30_000), 3);
+        assert_eq!(printed(|secs| secs / 60 % 2), 2);
         assert!((100..200).contains(&printed(|secs| secs)), "a day of constant change");
     }
 }

@@ -3,7 +3,7 @@
 use tidegate_client::admin::v1::{RolloutCondition, RolloutCounts, RolloutHeld, RolloutSummary};
 use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
-use tidegate_model::{ObjectRef, Timestamp};
+use tidegate_model::{ObjectRef, RolloutState, Timestamp};
 
 use crate::output::{map, number, text};
 use crate::time::instant;
@@ -41,6 +41,11 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
 pub fn label(rollout: &RolloutSummary) -> String {
     let is_waiting = rollout.sub_status == State::Running.as_str() && State::parse(&rollout.state) == Some(State::Waiting);
     obstacle(rollout).unwrap_or_else(|| if is_waiting { &rollout.state } else { &rollout.sub_status }.clone())
+}
+
+/// A lifecycle state in a sentence.
+pub fn lifecycle(state: RolloutState) -> &'static str {
+    if state == RolloutState::RolledBack { "withdrawn" } else { state.as_str() }
 }
 
 /// The message, with the suggested command.

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use tidegate_controller::KnownDevice;
 use tidegate_eligibility::Membership;
 use tidegate_eligibility::targets::{Targeting, Targets};
-use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState, policy_of};
+use tidegate_model::{
+    Catalog, CatalogChange, CohortId, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState, board, policy_of,
+};
 
 /// The targets of the running rollouts that a change writes, or may unblock.
 pub struct Audience {
@@ -39,7 +41,12 @@ impl Audience {
             rollouts.iter().filter(|(rollout, _)| rollout.0.product == *product).find_map(
                 |((release, policy, targets), cohorts)| {
                     let record = self.after.records().get(product, device.key.as_str());
-                    let chosen = device.reported_cohort.as_ref().filter(|_| device.reported_cohort == device.cohort);
+                    let is_chosen = |own: &&CohortId| {
+                        [*own, board::without_board(&self.after, product, own)]
+                            .map(Some)
+                            .contains(&device.reported_cohort.as_ref())
+                    };
+                    let chosen = device.cohort.as_ref().filter(is_chosen);
                     let is_target = chosen.or_else(|| cohorts.cohort_of(record, device)) == Some(&release.cohort)
                         && policy.stages.iter().any(|stage| stage.selector.matches(device))
                         && !matches!(targets.classify(&self.after, device, record, device.runs.as_ref()), Targeting::Excluded(_));

@@ -66,6 +66,7 @@ fn play(seed: u64) -> BTreeSet<&'static str> {
     // The simulated devices know only the ID of a bundle that all boards share.
     world.fleet.iter_mut().for_each(|device| device.names_bundle = false);
     setup::configure(&mut world.cluster, &history);
+    world.register(seed % 3);
     world.wait(1);
     let (mut version, mut done) = (Version { is_named: dice.random(), ..Version::default() }, BTreeSet::new());
     for _ in 0..10 {
@@ -110,6 +111,18 @@ impl World {
         }
         let proposal = rejection.current_version.expect("the response names the proposal");
         self.cluster.write(REVIEWER, TrustChange::Approve(proposal).into()).expect("the proposal is valid");
+    }
+
+    /// Gives `thirds` of the devices a record, which names the cohort above that of their board.
+    fn register(&mut self, thirds: u64) {
+        let records = self.fleet.iter().filter(|device| device.index as u64 % 3 < thirds).map(|device| {
+            let attributes = device.attributes().map(|(name, value)| format!("{name}: {value}")).join(", ");
+            format!("kind: device, id: {}, product: app, attributes: {{{attributes}}}, cohort: stable", device.key)
+        });
+        let documents = setup::documents(&Vec::from_iter(records));
+        if !documents.is_empty() {
+            self.request(Command::Apply(documents));
+        }
     }
 
     fn deploy(&mut self, version: Version, boards: &[&'static str], broken: Option<&str>) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, limits, pacing};
+use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, board, limits, pacing};
 
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
@@ -92,6 +92,8 @@ fn refuse_unregistered(edit: &Edit, context: &StepContext, devices: &BTreeSet<De
     let takes_all = edit.settings.cluster_version >= EXPOSURE_RULES
         && stages::current_stage(context.body(), context.policy()).is_some_and(pacing::samples_all_targets);
     let has_registered = !takes_all && edit.index().devices(&ObjectRef::Cohort(product.clone(), cohort.clone())) > 0;
+    // A record names a group such as `beta`, and the device's board selects the cohort below it.
+    let parent = board::without_board(edit.before(), product, cohort);
     for key in devices {
         let Some(device) = edit.device(product, key) else {
             if has_registered {
@@ -99,7 +101,7 @@ fn refuse_unregistered(edit: &Edit, context: &StepContext, devices: &BTreeSet<De
             }
             continue;
         };
-        if device.body.cohort.as_ref().is_some_and(|of| of != cohort) {
+        if device.body.cohort.as_ref().is_some_and(|of| of != cohort && of != parent) {
             return Err(context.invalid("devices", key.as_str(), format!("must be of cohort {cohort}")));
         }
     }

@@ -18,7 +18,8 @@ use crate::error::Error;
 use crate::flags::{RunArguments, check_in_file};
 use crate::join::{self, Join};
 use crate::process::HANDOVER_SIGNAL;
-use crate::status::{Overview, Status};
+use crate::status::{Overview, Pending, Status};
+use crate::text::sanitize;
 use crate::{self_update, services};
 
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail.
@@ -134,6 +135,11 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
         return Err(Error::Usage("this agent runs several services: name one with --service".to_owned()));
     }
     user_command.check(&dir)?;
+    if *user_command == UserCommand::Approve
+        && let Some(Pending { target, .. }) = Status::read(&dir, 0).ok().and_then(|status| status.pending)
+    {
+        writeln!(std::io::stderr(), "approving {}; a newer release needs another approval", sanitize(target.name()))?;
+    }
     let is_running = crate::commands::submit(&dir, user_command, platform.clock.wall_ms())?;
     let when = if is_running { "agent notified" } else { "saved; takes effect when the agent starts" };
     Ok(writeln!(std::io::stdout().lock(), "{when}")?)

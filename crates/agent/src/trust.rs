@@ -20,7 +20,7 @@ use tidegate_tuf::{Error, History, Root, Source, Targets, TimestampAge};
 use crate::data_dir::DataDir;
 use crate::limits::{REDIRECTS_MAX, RESPONSE_TIMEOUT, TIMESTAMP_AGE_STEP_MS};
 use crate::messages::{Artifact, CheckResponse};
-use crate::upstreams::{Identity, Upstreams};
+use crate::upstreams::{Identity, UpstreamError, Upstreams};
 
 const FILE: &str = "trust.json";
 const ROOT_BYTES_MAX: u64 = 512 * 1024;
@@ -185,7 +185,10 @@ impl Source for Repository {
             StatusCode::NOT_FOUND => {
                 Err(format!("{} does not exist; run `tidegate trust init`, and upgrade the edges", response.url))
             }
-            status => Err(format!("{} returned {status}", response.url)),
+            status => {
+                let problem = serde_json::from_slice(&body).unwrap_or_default();
+                Err(UpstreamError::of_problem(&format!("{} returned {status}", response.url), &problem).message)
+            }
         }
     }
 }

@@ -73,7 +73,7 @@ enum BatchResult {
 /// A problem document.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Problem {
+pub(crate) struct Problem {
     code: String,
     detail: String,
 }
@@ -144,7 +144,7 @@ impl UpstreamError {
         Self { message: message.to_string(), kind: ErrorKind::Other, retry_after_ms: None }
     }
 
-    fn of_problem(context: &str, Problem { code, detail }: &Problem) -> Self {
+    pub(crate) fn of_problem(context: &str, Problem { code, detail }: &Problem) -> Self {
         let parts: String =
             [code, detail].iter().filter(|text| !text.is_empty()).map(|text| format!(": {}", for_event(text))).collect();
         let kind = match code.as_str() {

@@ -223,6 +223,12 @@ async fn an_update_is_downloaded_as_a_delta() {
 }
 
 /// A site downloads a file once. A broken peer is skipped.
+/// With its own IP address, no other listener can take the port before the agent has bound it.
+fn sharing(host: u8) -> Option<Sharing> {
+    let address = std::net::TcpListener::bind(format!("127.0.12.{host}:0")).ok()?.local_addr().ok()?;
+    Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 })
+}
+
 #[tokio::test]
 async fn devices_of_a_site_fetch_from_each_other() {
     let mut first = Device::service().await;
@@ -231,18 +237,14 @@ async fn devices_of_a_site_fetch_from_each_other() {
     upstream.offers_hosted("1", payload.as_bytes());
     let broken = upstream::start_broken().await.to_string();
     upstream.recorded.lock().unwrap().peers.push(broken);
-    let sharing = || {
-        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 })
-    };
-    first.settings.sharing = sharing();
+    first.settings.sharing = sharing(11);
     first.start();
     first.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
     assert_eq!(upstream.recorded.lock().unwrap().sent.len(), 1);
 
     let mut second = Device::service().await;
     second.settings.upstreams = first.settings.upstreams.clone();
-    second.settings.sharing = sharing();
+    second.settings.sharing = sharing(12);
     second.start();
     second.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
     {
@@ -263,10 +265,8 @@ async fn devices_that_start_together_download_one_copy() {
     let mut devices = Vec::new();
     for number in 1..=5 {
         let mut device = Device::service().await;
-        // With its own IP address, no other listener can take the port before the agent has bound it.
-        let address = std::net::TcpListener::bind(format!("127.0.12.{number}:0")).unwrap().local_addr().unwrap();
         device.settings.upstreams = first.settings.upstreams.clone();
-        device.settings.sharing = Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 });
+        device.settings.sharing = sharing(number);
         device.start();
         devices.push(device);
     }

@@ -5,11 +5,9 @@ use tidegate_delta::Format;
 use tidegate_model::platform::Platform;
 
 use super::{Machine, backoff_ms};
-use crate::limits::{
-    ADMISSION_WAIT_MS, APPROVAL_MS, CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX,
-};
+use crate::limits::{ADMISSION_WAIT_MS, CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX};
 use crate::messages::{Artifact, CheckResponse, Kind, Target};
-use crate::state::{CheckSchedule, Hold, Instruction, Phase, Update};
+use crate::state::{CheckSchedule, Hold, Instruction, Phase, State, Update};
 
 /// Reason codes that decide nothing: a download continues, and nothing is installed.
 const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
@@ -146,9 +144,6 @@ impl Machine {
 
     /// Handles a check response.
     pub fn check_succeeded(&mut self, context: &CheckContext, response: &CheckResponse, now: i64) {
-        if context.is_interactive && self.ends_approval(response) {
-            self.state.user.approved_until_ms = None;
-        }
         // A rollout can admit a device only after its first check.
         let is_new = self.state.checks.reason.as_deref().is_none_or(|reason| reason == "POSITION_UNKNOWN");
         let delay_max = if is_new && response.reason == "NOT_IN_PHASE" { ADMISSION_WAIT_MS } else { i64::MAX };
@@ -168,6 +163,20 @@ impl Machine {
         if UNDECIDED.contains(&response.reason.as_str()) {
             return;
         }
+        // An approval must not take a later release past its question or its maintenance window. So it is for the release that was
+        // pending, or else for the one that its own check returns.
+        let pending = |state: &State| state.update.as_ref().map(|update| update.target.key().map(str::to_owned));
+        let before = pending(&self.state);
+        self.follow_response(context, response, now);
+        let is_replaced = before.is_some() && before != pending(&self.state);
+        let is_unused = response.reason == "UP_TO_DATE" || self.state.update.is_none() && self.state.checks.due_ms > now;
+        if is_replaced || context.is_interactive && is_unused {
+            self.state.user.approved_until_ms = None;
+        }
+    }
+
+    /// Starts, continues or suspends the update that a decided response names.
+    fn follow_response(&mut self, context: &CheckContext, response: &CheckResponse, now: i64) {
         self.track_retries(response, now);
         if self.is_superseded(response, now) {
             self.supersede(response, now);
@@ -185,15 +194,6 @@ impl Machine {
             Some(target) if self.is_wanted(&target) => self.offered(context, response, target, now),
             Some(_) | None => self.not_offered(),
         }
-    }
-
-    /// An approval must not take a later release past its question or its maintenance window. So it ends if there is nothing to
-    /// install, or if another release replaces the one that was pending after its first check.
-    fn ends_approval(&self, response: &CheckResponse) -> bool {
-        let was_used = self.state.checks.responded_ms >= self.state.user.approved_until_ms.map(|until| until - APPROVAL_MS);
-        let offered = response.target().zip(self.state.update.as_ref());
-        response.reason == "UP_TO_DATE"
-            || was_used && offered.is_some_and(|(target, pending)| target.key() != pending.target.key())
     }
 
     /// Whether an offer is neither on the machine nor known to fail here. A failed installation has displaced the confirmed release.

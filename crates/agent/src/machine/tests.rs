@@ -373,23 +373,30 @@ fn a_download_before_the_window_is_neither_installed_nor_reported_without_an_off
 }
 
 #[test]
-fn an_approval_ends_if_the_device_is_up_to_date_but_outlasts_a_wait_for_admission() {
-    for (reason, is_kept) in [("UP_TO_DATE", false), ("NOT_IN_PHASE", true)] {
+fn an_approval_waits_for_admission_only_if_a_release_is_pending() {
+    for (has_pending, reason, is_kept) in [
+        (true, "NOT_IN_PHASE", true),
+        (true, "UP_TO_DATE", false),
+        (false, "NOT_IN_PHASE", false),
+        (false, "PAUSED", false),
+        (false, "SNAPSHOT_STALE", true),
+    ] {
         let mut device = Device::new(SERVICE);
-        device.choices(|choices| choices.approved_at_ms = Some(1));
-        device.receives(&CheckResponse { reason: reason.to_owned(), ..CheckResponse::default() });
-        assert_eq!(device.machine.early_check().0.is_interactive, is_kept, "{reason}");
+        device.receives(&if has_pending { offer("r1") } else { nothing("UP_TO_DATE") });
+        device.choices(|choices| choices.approved_at_ms = Some(1)).receives(&nothing(reason));
+        assert_eq!(device.machine.early_check().0.is_interactive, is_kept, "{has_pending} {reason}");
     }
 }
 
 #[test]
-fn an_approval_covers_the_first_response_but_not_a_release_that_replaces_the_pending_one() {
+fn an_approval_is_for_the_pending_release_or_else_for_that_of_its_own_check() {
     let ask = |release| CheckResponse { install_mode: Some("ask".to_owned()), ..offer(release) };
     let mut device = Device::new(SERVICE);
-    device.receives(&ask("r1")).now += 1;
-    device.choices(|choices| choices.approved_at_ms = Some(1)).receives(&ask("r2"));
+    device.choices(|choices| choices.approved_at_ms = Some(1)).receives(&ask("r1"));
     assert!(device.machine.may_install());
-    device.receives(&ask("r3")).fetches().receives(&ask("r3"));
+    device.receives(&ask("r2"));
+    assert!(!device.machine.may_install());
+    device.choices(|choices| choices.approved_at_ms = Some(2)).receives(&ask("r3")).fetches().receives(&ask("r3"));
     assert!(device.machine.wanted().is_empty() && !device.machine.early_check().0.is_interactive);
 }
 

@@ -266,9 +266,13 @@ impl Status<'_> {
         (is_in_trouble || self.is_paused_for_rollback()).then(plan)?.err()
     }
 
-    /// Whether a refused rollback has paused it, so that resuming it is not what the operator wants.
+    /// Whether a refused rollback has paused it, or another cohort has rolled its bundle back. Resuming it is then not what the
+    /// operator wants.
     fn is_paused_for_rollback(&self) -> bool {
-        self.has(Cause::Paused) && self.release.rollout.reason == rollback::PAUSED_FOR_ROLLBACK
+        let is_rolled_back = |it: &Release| it.bundle == self.release.bundle && withdrawal::rollback_since(&it.rollout).is_some();
+        self.has(Cause::Paused)
+            && (self.release.rollout.reason == rollback::PAUSED_FOR_ROLLBACK
+                || self.release.next.is_none() && self.catalog.releases().values().any(|stored| is_rolled_back(&stored.body)))
     }
 
     /// When the maintenance window of its conditions opens, if that is closed.

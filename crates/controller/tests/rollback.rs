@@ -593,6 +593,16 @@ fn a_device_that_only_updates_to_the_target_is_no_part_of_the_rollback() {
 }
 
 #[test]
+fn a_device_that_has_only_downloaded_the_bad_release_and_runs_a_third_is_not_counted() {
+    let mut runner = completed();
+    checks(&mut runner, 0, "r0", Some("r2"));
+    runner.reported(0..1, "r2", tidegate_controller::EventKind::Downloading);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    checks(runner.at(60), 0, "r0", None);
+    assert_eq!(progress(&runner, "r2"), "");
+}
+
+#[test]
 fn a_device_that_went_back_in_an_earlier_rollback_is_not_counted_again() {
     let mut runner = Runner::new();
     runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test").reported(0..2, "r1", Succeeded);

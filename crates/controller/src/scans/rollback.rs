@@ -234,8 +234,9 @@ impl Subject {
             });
             let state = attempt.unwrap_or(if is_unsure { Return::Pending } else { Return::Back });
             // It left another of the releases without this rollback's help, for example in an earlier one.
-            let is_unaffected =
-                state == Return::Back && !was_sent_back && self.own.iter().all(|id| health.trial(id, known.key).is_none());
+            // Or it runs a third version, and has only downloaded this one.
+            let has_not_tried = |id| health.trial(id, known.key).is_none_or(|trial| !needs_target && trial.outcomes.is_empty());
+            let is_unaffected = state == Return::Back && !was_sent_back && self.own.iter().all(has_not_tried);
             return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };
         let reason = self.next_reason(product.id.as_str(), known, cohort, now);

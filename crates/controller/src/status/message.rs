@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tidegate_machine::{ReasonCode, rollback};
-use tidegate_model::{CellState, Ppm, Release, RolloutState, Stage, StageState, Timestamp};
+use tidegate_model::{CellState, Ppm, Release, RolloutState, Stage, StageState, Timestamp, continuous, withdrawal};
 
 use super::{Cause, Condition, Status};
 
@@ -72,6 +72,9 @@ impl Status<'_> {
             Cause::Unsigned => blocked("no trusted key has signed its bundle"),
             Cause::NotAttested => blocked("its bundle lacks a required attestation"),
             Cause::FilesMissing => blocked("a file of its bundle is missing"),
+            Cause::Frozen if self.is_rollback_target() => {
+                format!("Offered only to the devices that are rolled back to it, because of freeze {id}{ends}.")
+            }
             Cause::Frozen => blocked(&format!("of freeze {id}{ends}")),
             Cause::OnHold => blocked(&format!("of hold {id}{ends}")),
             Cause::ReportsRefused => blocked("device reports are refused; it continues when there is space for them"),
@@ -161,6 +164,15 @@ impl Status<'_> {
         }
     }
 
+    fn is_rollback_target(&self) -> bool {
+        let goes_here = |it: &Release| {
+            it.rollout.revert_to.as_ref() == Some(&self.release.id)
+                && withdrawal::rollback_since(&it.rollout).is_some()
+                && !withdrawal::is_halted(&it.rollout)
+        };
+        continuous::successors(self.catalog, self.release).any(goes_here)
+    }
+
     /// The sentence for a rollout whose last stage has passed.
     fn finished(&self) -> String {
         let step = match self.action() {
@@ -222,7 +234,7 @@ impl Status<'_> {
                 let share = Some(rollout.revert_share).filter(|share| *share != Ppm::EVERYBODY);
                 let devices = share.map_or("devices".to_owned(), |share| format!("{share}% of the devices"));
                 let staged = self.has(Cause::RevertStaged);
-                let when = match tidegate_model::withdrawal::rollback_since(rollout) {
+                let when = match withdrawal::rollback_since(rollout) {
                     _ if staged => "as its stages admit them",
                     Some(_) => "at their next check, also during a freeze",
                     None => "at their next check that no hold blocks",

@@ -32,6 +32,27 @@ pub fn deployment(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<
     Ok(wanted)
 }
 
+/// The command that gives the first `version` of a cohort a rollback target: the default cohort's last completed version below it.
+pub fn rollback_target_command(catalog: &Catalog, product: &ProductId, cohort: &CohortId, version: &str) -> Option<String> {
+    let (owner, to) = (&catalog.products().get(product)?.body, board::without_board(catalog, product, cohort));
+    let from = owner.default_cohort.as_ref().filter(|from| *from != to)?;
+    let own_board = board::split(catalog, product, cohort).and_then(|(_, name)| board::cohort(from, name).ok());
+    let sources = catalog.releases().values().filter(|stored| {
+        let it = &stored.body;
+        (it.product == *product && (it.cohort == *from || Some(&it.cohort) == own_board.as_ref()))
+            && (it.linked && it.rollout.state == RolloutState::Completed && !it.disabled)
+    });
+    let versions = sources.filter_map(|stored| Some((stored.created, version_of(catalog, &stored.body)?.as_str())));
+    let (_, earlier) = versions.filter(|(_, own)| owner.scheme().is_above(version, own)).max()?;
+    Some(format!("tidegate promote {product} --cohort {from} --version {earlier} --to {to} --insert-unphased"))
+}
+
+/// The request that inserts the releases of one version below the latest ones of the cohort `to`.
+pub fn insertion(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<NewRelease, Invalid> {
+    let NewRelease { product, version, artifacts, cohort, selector, notes, ask, .. } = deployment(catalog, releases, to)?;
+    Ok(NewRelease { cohort, selector, notes, ask, insert_unphased: true, ..NewRelease::new(product, &version, artifacts) })
+}
+
 /// The cohort that `to` names, or that of the environment in it, if that exists.
 pub fn target<'c>(catalog: &'c Catalog, product: &ProductId, to: &str) -> Option<&'c CohortId> {
     let rules = staging::parse_selector(&[to.to_owned()]).ok().map(|rule| [rule]);

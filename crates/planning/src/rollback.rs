@@ -256,6 +256,14 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         notices.extend((!is_current).then(|| {
             format!("below cluster version {EXPOSURE_RULES}, a freeze blocks the rollback, and failures do not halt it")
         }));
+    } else if way_back == Err(Refusal::NoTarget)
+        && catalog.releases().values().all(|it| it.body.next.as_ref() != Some(&release.id))
+    {
+        let version = version_of(catalog, release).map_or("", |version| version.as_str());
+        let command = crate::promotion::rollback_target_command(catalog, &release.product, &release.cohort, version);
+        notices.extend(
+            command.map(|command| format!("this cohort has no earlier version; add one, and repeat the rollback: {command}")),
+        );
     }
     Plan { command, way_back, notices }
 }

@@ -208,11 +208,8 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_sever
             assert!(own.peek().is_some() && own.all(|row| row.contains(state)), "{rows:?}");
         }
     }
-    assert_has(&site.run("resume app", 2).await.1, &["several cohorts", "choose one with --cohort"]);
-    assert_has(
-        &site.run("resume app --cohort beta", 0).await.1,
-        &["resumed 2 rollouts", "resume app --cohort stable --version 2.0.0,"],
-    );
+    assert_has(&site.run("resume app", 2).await.1, &["several paused releases", "in cohort beta:gw", "choose with --cohort"]);
+    assert_has(&site.run("resume app --cohort beta", 0).await.1, &["resumed 2 rollouts", "these stay paused: app-2.0.0:"]);
     assert_has(&site.run("resume app", 0).await.1, &["resumed 2 rollouts"]);
     assert_has(&site.run("resume app", 0).await.1, &["nothing was changed"]);
     assert!(status(&site).await.0.iter().all(|row| !row.contains("PAUSED")));
@@ -237,6 +234,7 @@ async fn boards_in_the_same_state_share_their_advice_warnings_and_table() {
     let advice = "Likewise in stable:nuc, stable:pi. Next: tidegate resume app --cohort stable --version 3.0.0\n";
     assert_has(&site.run("status", 0).await.0, &[advice]);
     site.run("resume app --board pi", 0).await;
+    site.run("pause app --board pi --reason other", 0).await;
     assert_has(&site.run("status", 0).await.0, &["Likewise in stable:nuc. Next: tidegate resume app --version app-3.0.0:gw\n"]);
     site.run("resume app", 0).await;
     site.run("promote app --to beta", 0).await;
@@ -245,6 +243,60 @@ async fn boards_in_the_same_state_share_their_advice_warnings_and_table() {
         assert_eq!((table.lines().count(), notes.matches("still offers this version").count()), (4, 1), "{table}{notes}");
     }
     assert_has(&site.run("resume app --cohort stable", 0).await.1, &["nothing was changed: app-3.0.0:gw, ", " are withdrawn"]);
+    assert_has(&site.run("pause app --version 2.0.0", 0).await.1, &["paused 3 rollouts"]);
+    assert!(!site.run("status", 0).await.0.contains("--version app-2.0.0:"), "each hint continues all boards");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_release_of_a_cohort_gets_a_rollback_target_from_its_hint() {
+    for boards in [&[""][..], &[",board=pi", ",board=gw"]] {
+        let site = Site::start("").await;
+        site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
+        let file = site.cluster.folder.path().join("app.bin").display().to_string();
+        let deploy =
+            format!("deploy {}--product app --no-wait", String::from_iter(boards.iter().map(|it| format!("{file}{it} "))));
+        site.run(&format!("{deploy} --version 2.0.0"), 0).await;
+        site.run("promote app --full --reason test", 0).await;
+        let hint = "promote app --cohort stable --version 2.0.0 --to beta --insert-unphased";
+        assert_has(&site.run(&format!("{deploy} --version 3.0.0 --cohort beta"), 0).await.1, &[hint]);
+        assert_eq!(site.run("rollback app --cohort beta", 1).await.1.matches(hint).count(), 1);
+        for command in [hint, hint] {
+            site.run(command, 0).await;
+        }
+        assert_has(&site.run("rollback app --cohort beta", 0).await.0, &["app-beta-2.0.0"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_counts_the_devices_of_all_boards_while_one_is_not_back() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    site.run(&format!("deploy {file},board=gw {file},board=pi --product app --version 2.0.0 --no-wait"), 0).await;
+    for board in ["gw", "pi"] {
+        let check = json!({"product": "app", "device": board, "version": "2.0.0", "attributes": {"board": board}});
+        site.cluster.device(0).check(&check, TIMEOUT).await.expect("it responds");
+    }
+    let are_known =
+        || async { status(&site).await.0.iter().any(|row| row.contains(" 2.0.0 ") && row.ends_with(" 2")).then_some(()) };
+    wait::until("both devices are known", TIMEOUT, are_known).await;
+    let (_, notes) = site.run("rollback app --for 3s", 5).await;
+    assert_has(&notes, &["app-2.0.0:gw: 0 of 1 device back", "app-2.0.0:pi: 0 of 1 device back", "continues for 2 of 2 boards"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_during_a_rollback_resumes_its_target_and_not_the_bad_version_elsewhere() {
+    let site = Site::start("").await;
+    site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    for command in
+        ["promote app --to beta", "rollback app --cohort stable", "pause app --cohort beta", "pause app --version 1.0.0"]
+    {
+        site.run(command, 0).await;
+    }
+    assert!(!site.run("status", 0).await.0.contains("resume app --version app-beta-2.0.0"));
+    assert_has(&site.run("resume app", 2).await.1, &["app-1.0.0 in cohort stable", "app-beta-2.0.0 in cohort beta"]);
+    site.run("freeze app --until 1d", 0).await;
+    assert_has(&site.run("resume app --cohort stable", 0).await.1, &["Offered only to the devices that are rolled back to it"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

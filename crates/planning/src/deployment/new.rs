@@ -8,7 +8,6 @@ use tidegate_model::{
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
-use crate::release::Target;
 use crate::targeting::Environment;
 use crate::{graph, promotion, release};
 
@@ -92,12 +91,13 @@ fn stopped_on_other_board(Request { cx, environment, version, .. }: &Request<'_>
 }
 
 /// Devices that have moved from the default cohort run one of its releases, which a rollback here cannot offer.
-fn no_way_back(Request { cx, environment, wanted, .. }: &Request<'_>, published: &[&Release]) -> Option<Notice> {
+fn no_way_back(Request { cx, environment, wanted, version, .. }: &Request<'_>, published: &[&Release]) -> Option<Notice> {
     let Environment { target, new_objects, .. } = environment;
-    let default = Target::existing(&cx.catalog.products().get(&target.product)?.body, None)?;
-    let is_first = wanted.cohort.is_some() && published.is_empty() && new_objects.is_empty() && target.board.is_none();
-    let has_earlier = || graph::published(cx.catalog, &default).iter().any(|it| it.rollout.state == RolloutState::Completed);
-    (is_first && has_earlier()).then(|| Notice::FirstInCohort(target.cohort.clone()))
+    let is_first =
+        wanted.cohort.is_some() && published.is_empty() && new_objects.iter().all(|it| !matches!(it, Spec::Release(_)));
+    let command =
+        is_first.then(|| promotion::rollback_target_command(cx.catalog, &target.product, &target.cohort, version.as_str()))??;
+    Some(Notice::FirstInCohort { cohort: wanted.cohort.clone()?, command })
 }
 
 /// The product and cohort, if they change, followed by the release's `own` objects.

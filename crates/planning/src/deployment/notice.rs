@@ -29,10 +29,8 @@ pub enum Notice {
     Unordered(VersionText),
     #[error("{0} has the same version, and was stopped; pause this board too if it may have the same fault")]
     StoppedOnOtherBoard(ReleaseId),
-    #[error(
-        "this is the first release of cohort {0}, so it cannot be rolled back; to have a way back, first promote the version that its devices run"
-    )]
-    FirstInCohort(CohortId),
+    #[error("this is the first release of cohort {cohort}, so it has no version to roll back to; to add one: {command}")]
+    FirstInCohort { cohort: CohortId, command: String },
     #[error("using the default policy of cohort {cohort}{}", if *.is_narrowed { ", with every stage narrowed by --to" } else { "" })]
     DefaultPolicyUsed { cohort: CohortId, is_narrowed: bool },
     #[error("{flag} replaces the default policy of cohort {cohort}")]
@@ -114,7 +112,7 @@ impl Notice {
             Self::CohortCreated(_) | Self::BoardCohortCreated(_) => "COHORT_CREATED",
             Self::BoardSkipped(_) => "BOARD_SKIPPED",
             Self::StoppedOnOtherBoard(_) => "STOPPED_ELSEWHERE",
-            Self::FirstInCohort(_) => "NO_ROLLBACK_TARGET",
+            Self::FirstInCohort { .. } => "NO_ROLLBACK_TARGET",
             Self::Unordered(_) => "VERSION_UNORDERED",
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",

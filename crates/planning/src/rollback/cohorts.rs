@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, board};
+use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, abridged, board};
 
 use super::{Found, Selection};
+
+const NAMED_MAX: usize = 10;
 
 impl Selection {
     /// The releases that a pause names, and the others that match but stay on offer.
@@ -31,12 +33,17 @@ impl Selection {
             target.filter(is_interrupted).filter(|_| self.version.is_none()).unwrap_or(release)
         };
         match self.find(catalog, board, Some(RolloutState::Paused))? {
-            Found { releases: all, ambiguity: Some(choose) } => {
+            Found { releases: all, ambiguity: Some(_) } => {
                 let mut paused = Vec::from_iter(all.into_iter().map(or_target));
                 paused.retain(|it| it.rollout.state == RolloutState::Paused);
                 let own = BTreeSet::from_iter(paused.iter().map(|it| &it.cohort));
                 let parents = BTreeSet::from_iter(own.iter().map(|it| board::without_board(catalog, &self.product, it)));
-                if parents.len() > 1 || own.len() < paused.len() { Err(choose) } else { Ok(paused) }
+                if parents.len() <= 1 && own.len() == paused.len() {
+                    return Ok(paused);
+                }
+                let names = abridged(paused.iter().map(|it| format!("{} in cohort {}", it.id, it.cohort)), NAMED_MAX);
+                let rule = format!("has several paused releases ({names}): choose with --cohort or --version");
+                Err(Invalid::new("product", self.product.as_str(), rule))
             }
             found => Ok(found.unambiguous()?.into_iter().map(or_target).collect()),
         }

@@ -28,6 +28,9 @@ pub struct Promote {
     /// Also withdraw the target's releases that are paused or only partly rolled out
     #[arg(long)]
     pub supersede: bool,
+    /// Allow a version below the target's latest one: devices that cannot get a higher version are offered it at once, without stages
+    #[arg(long, conflicts_with_all = ["full", "supersede"])]
+    pub insert_unphased: bool,
     #[command(flatten)]
     pub yes: Yes,
 }

@@ -35,9 +35,11 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
         }
     }
     warn_of_others(&catalog, &paused);
+    let flags = [("version", &which.number), ("board", &which.board)];
+    let scope = String::from_iter(flags.iter().filter_map(|(flag, value)| Some(format!(" --{flag} {}", value.as_ref()?))));
     for cohort in BTreeSet::from_iter(others.iter().map(|it| cohort_of(it))) {
         let ids = abridged(&Vec::from_iter(others.iter().filter(|it| cohort_of(it) == cohort).map(|it| &it.id)));
-        note(format!("still on offer: {ids}; to stop that too: tidegate pause {} --cohort {cohort}", selection.product));
+        note(format!("still on offer: {ids}; to stop that too: tidegate pause {} --cohort {cohort}{scope}", selection.product));
     }
     Ok(())
 }
@@ -70,15 +72,9 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
     let resumed = boards::to_resume(named.iter().copied(), *acknowledge || named.len() == 1).0;
     let paused = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.state == RolloutState::Paused);
     let others = Vec::from_iter(paused.filter(|it| !resumed.contains(it)));
-    if let Some(first) = others.first() {
-        let (product, cohort) = (&first.product, board::without_board(&catalog, &first.product, &first.cohort));
-        let version = version_of(&catalog, first).map_or(first.id.as_str(), |version| version.as_str());
-        let how =
-            format!("tidegate resume {product} --cohort {cohort} --version {version}, with --acknowledge if its gate has failed");
-        note(format!(
-            "warning: these stay paused: {}; to resume {version} in {cohort}: {how}",
-            abridged(&Vec::from_iter(others.iter().map(|it| &it.id)))
-        ));
+    if !others.is_empty() {
+        let ids = abridged(&Vec::from_iter(others.iter().map(|it| &it.id)));
+        note(format!("warning: these stay paused: {ids}; see `tidegate status {}`", selection.product));
     }
     let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
     let release = match named[..] {

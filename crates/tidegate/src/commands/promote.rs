@@ -73,7 +73,7 @@ fn check_stopped(releases: &[&Release]) -> Outcome {
 }
 
 async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promote) -> Outcome {
-    let Promote { which, supersede, .. } = arguments;
+    let Promote { which, supersede, insert_unphased, .. } = arguments;
     let (selection, catalog) = which::read(client, which).await?;
     let sources = without_target(&catalog, promotion::target(&catalog, &selection.product, to));
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref()).map_err(Failure::usage)?;
@@ -84,8 +84,9 @@ async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promo
         note(format!("warning: the gates of {} have not passed yet", abridged(&unproven)));
     }
     let has_boards = catalog.products().get(&selection.product).is_some_and(|product| product.body.has(Feature::Boards));
-    if has_boards || to.contains('=') {
-        let wanted = promotion::deployment(&catalog, &releases, to).map_err(crate::flags::invalid_release)?;
+    if has_boards || to.contains('=') || *insert_unphased {
+        let request = if *insert_unphased { promotion::insertion } else { promotion::deployment };
+        let wanted = request(&catalog, &releases, to).map_err(crate::flags::invalid_release)?;
         for request in boards::requests(&NewRelease { supersede: *supersede, ..wanted }) {
             run(client, output, &request.into(), arguments).await?;
         }
@@ -151,7 +152,8 @@ async fn run(client: &Client, output: Output, intent: &Intent, arguments: &Promo
     if is_one_new {
         preview.print_preview();
     }
-    if !arguments.yes.yes {
+    // `--insert-unphased` is itself a confirmation.
+    if !arguments.yes.yes && !arguments.insert_unphased {
         preview.confirm()?;
     }
     // Each step is found again when the command is repeated, so it needs no request ID.

@@ -6,6 +6,7 @@ pub mod review;
 
 use std::time::{Duration, Instant};
 
+use futures_util::{StreamExt as _, stream};
 use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
 use tidegate_client::{Client, Error};
 use tidegate_model::continuous::successors;
@@ -25,11 +26,14 @@ use crate::output::note;
 use crate::{lookup, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL_PER_BOARD: Duration = Duration::from_millis(100);
+/// Boards that are followed at once. Each takes one of the scans that a node caches.
+const FOLLOWED_MAX: usize = 200;
 
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let only = |release| Rollback { which: which::only(&arguments.which, release), ..arguments.clone() };
-    let single = &mut Printer::single(output);
+    let single = &Printer::new(output, 1);
     // Without boards, the server resolves the release, so a stop does not wait for a read of the catalog.
     if !which::has_boards(client, &arguments.which).await? {
         return one(client, single, arguments).await;
@@ -40,8 +44,8 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         [] => one(client, single, arguments).await,
         [release] => one(client, single, &only(release)).await,
         ref several => {
-            let mut printer = Printer::boards(output);
-            let outcome = of_boards(client, &mut printer, arguments, several.iter().copied().map(only).collect()).await;
+            let printer = Printer::new(output, several.len());
+            let outcome = of_boards(client, &printer, arguments, several.iter().copied().map(only).collect()).await;
             printer.finish();
             outcome
         }
@@ -49,7 +53,7 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
 }
 
 /// Starts the rollbacks of all boards before it waits for any. One that is refused does not hold up the others.
-async fn of_boards(client: &Client, printer: &mut Printer, arguments: &Rollback, mut boards: Vec<Rollback>) -> Outcome {
+async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut boards: Vec<Rollback>) -> Outcome {
     let question = format!("Withdrawing is permanent. Roll back {} boards?", boards.len());
     confirm::unless(arguments.yes || arguments.dry_run, &question)?;
     let (mut outcome, mut changes) = (Ok(()), Vec::new());
@@ -72,29 +76,23 @@ async fn of_boards(client: &Client, printer: &mut Printer, arguments: &Rollback,
         }
         note(message);
     }
-    let deadline = wait::parse_timeout(arguments.max_wait.as_deref())?.and_then(|timeout| Instant::now().checked_add(timeout));
-    let follow_all = async {
-        for board in boards.iter_mut().filter(|_| waits) {
-            let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
-            (board.no_wait, board.max_wait) = (false, left.map(|left| format!("{}ms", left.as_millis().max(1))));
-            keep_refusal(&mut outcome, one(client, printer, board).await)?;
-        }
-        Ok(())
-    };
-    let ended = tokio::select! {
-        biased;
-        ended = follow_all => ended,
-        _ = tokio::signal::ctrl_c() => Err(Failure::TimedOut("interrupted, but the rollbacks continue; repeat the command to follow them".to_owned())),
-    };
-    keep_refusal(&mut outcome, ended).and(outcome)
+    boards.retain(|_| waits);
+    boards.iter_mut().for_each(|board| board.no_wait = false);
+    let results = stream::iter(&boards).map(|board| one(client, printer, board)).buffered(FOLLOWED_MAX).collect::<Vec<_>>().await;
+    let (unfinished, others): (Vec<_>, Vec<_>) = results.into_iter().partition(|it| matches!(it, Err(Failure::TimedOut(_))));
+    others.into_iter().try_for_each(|result| keep_refusal(&mut outcome, result))?;
+    outcome?;
+    if unfinished.is_empty() {
+        return Ok(());
+    }
+    let count = format!("{} of {}", unfinished.len(), plural(boards.len(), "board"));
+    Err(Failure::TimedOut(format!("the rollback continues for {count}; repeat the command to follow it")))
 }
 
-/// Makes the refusal of one board the `outcome`, after printing an earlier one. A board that is not finished gives way to any other
-/// failure, and the remaining ones end the command.
+/// Makes the refusal of one board the `outcome`, after printing an earlier one. Other failures end the command.
 fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
     match result {
-        Err(Failure::TimedOut(_)) if outcome.is_err() => Ok(()),
-        Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..) | Failure::TimedOut(_))) => {
+        Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
             if let Err(earlier) = std::mem::replace(outcome, Err(failure)) {
                 note(format!("error: {earlier}"));
             }
@@ -104,7 +102,7 @@ fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
     }
 }
 
-async fn one(client: &Client, printer: &mut Printer, arguments: &Rollback) -> Outcome {
+async fn one(client: &Client, printer: &Printer, arguments: &Rollback) -> Outcome {
     let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let bake = arguments.bake.as_deref().map(|text| time::duration("--bake", text)).transpose()?;
     let mut request = request(arguments);
@@ -161,14 +159,13 @@ async fn one(client: &Client, printer: &mut Printer, arguments: &Rollback) -> Ou
         return Ok(());
     }
     let (mut awaited, mut last, mut named) = (proposal.clone(), None, String::new());
-    let prefix = printer.prefix(&plan);
     let finished = async {
         if let Some((id, message)) = proposal {
             note(format!("{message}; waiting (it stays open if this command ends)"));
             change::approved(client, id).await?;
             awaited = None;
         }
-        follow(client, &request, (&target, &prefix), (timeout.is_some(), bake.unwrap_or_default()), (&mut last, &mut named)).await
+        follow(client, &request, (&plan, printer), (timeout.is_some(), bake.unwrap_or_default()), (&mut last, &mut named)).await
     };
     let ending = tokio::select! {
         result = finished => Ok(result?),
@@ -237,10 +234,11 @@ fn failure(error: Error) -> Failure {
 async fn follow(
     client: &Client,
     request: &RollbackRequest,
-    (target, prefix): (&str, &str),
+    (plan, printer): (&RollbackResponse, &Printer),
     (has_deadline, bake): (bool, Span),
     (last, named): (&mut Option<Progress>, &mut String),
 ) -> Outcome {
+    let target = plan.target.as_deref().unwrap_or_default();
     let (mut shown, mut retries_end, mut baking_since) = (String::new(), None, None);
     loop {
         let line = match dry_run(client, request, true).await {
@@ -262,7 +260,7 @@ async fn follow(
             Err(failure) => return Err(failure),
         };
         if line != shown {
-            note(format!("{prefix}{line}"));
+            printer.count(plan, &line, last.as_ref());
             shown = line;
         }
         if let Some(progress) = last.as_ref().filter(|progress| progress.is_finished(has_deadline)) {
@@ -274,7 +272,7 @@ async fn follow(
             }
             if progress.outcome().is_ok() && bake > Span::ZERO {
                 let since = baking_since.get_or_insert_with(|| {
-                    note(format!("watching them for {bake}"));
+                    printer.once(&format!("watching them for {bake}"));
                     Instant::now()
                 });
                 if since.elapsed() >= Duration::from(bake) {
@@ -284,6 +282,6 @@ async fn follow(
                 return Ok(());
             }
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL.max(POLL_INTERVAL_PER_BOARD * printer.boards.min(FOLLOWED_MAX) as u32)).await;
     }
 }

@@ -150,7 +150,10 @@ async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Move
 }
 
 async fn report_unchanged(client: &Client, output: Output, release: &Release, moved: &Moved) {
-    report(output, &release.id, moved, None);
+    // The table would call it ROLLED_BACK.
+    if output != Output::Table || release.rollout.state != RolloutState::RolledBack {
+        report(output, &release.id, moved, None);
+    }
     note(format!("nothing was changed: {} is {}", release.id, render::lifecycle(release.rollout.state)));
     if let Some(to) = &release.rollout.revert_to {
         describe_revert(client, &release.id).await;

@@ -68,8 +68,11 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
         if let Some(release) = &until {
             let now = rollout_state(client, release).await?;
             let is_over = matches!(now, RolloutState::Completed | RolloutState::RolledBack | RolloutState::Paused);
-            state = Some(now);
+            let is_first_poll = state.replace(now).is_none();
             if is_over {
+                if is_first_poll {
+                    note(format!("{release} was {} before these devices started; they keep no state between runs", now.as_str()));
+                }
                 break;
             }
         }

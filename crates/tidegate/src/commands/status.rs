@@ -6,12 +6,13 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
 use tidegate_client::{Client, Consistency};
 use tidegate_controller::scans::Census;
-use tidegate_controller::status::{Cause, State};
+use tidegate_controller::status::{Action, Cause, State};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, ReleaseId, RolloutState,
+    Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, ReleaseId, RolloutState, board,
+    version_of,
 };
-use tidegate_planning::overview::{self, Line, Placement};
+use tidegate_planning::overview::{self, Placement};
 use tidegate_planning::rollback::boards::of_version;
 use tidegate_planning::status::has_cause;
 use tidegate_planning::{diagnosis, holds, plural};
@@ -144,7 +145,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
                 rollout.message.extend(rollback_progress(client, release).await.map(|progress| format!(" {progress}.")));
             }
             if boards.len() > 1 {
-                add_boards(&mut rollout, &catalog, &line, &Vec::from_iter(boards.iter().map(|(release, _)| *release)));
+                add_boards(&mut rollout, &catalog, &Vec::from_iter(boards.iter().map(|(release, _)| *release)));
             }
             report.attention.push(format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout)));
         }
@@ -166,14 +167,28 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
     Ok(report)
 }
 
-/// Extends the advice for the first of several `boards` to the others. Its command then names the version, if that has no other board.
-fn add_boards(first: &mut RolloutSummary, catalog: &Catalog, line: &Line<'_>, boards: &[&Release]) {
+/// Extends the advice for the first of several `boards` to the others.
+fn add_boards(first: &mut RolloutSummary, catalog: &Catalog, boards: &[&Release]) {
     first.message += &format!(" Likewise in {}.", abridged(&Vec::from_iter(boards[1..].iter().map(|it| &it.cohort))));
-    if of_version(catalog, boards[0]).is_ok_and(|all| all.len() == boards.len())
-        && let Some(start) = first.command.strip_suffix(&format!("--version {}", boards[0].id))
+    let is_resumed = matches!(Action::parse(&first.action), Some(Action::Resume | Action::ResumeTarget));
+    if let Some((start, id)) = first.command.rsplit_once("--version ")
+        && let Some(named) = catalog.releases().get(id).map(|stored| &stored.body)
+        && let Some(version) = version_of(catalog, named).filter(|_| is_for_all(catalog, named, boards, is_resumed))
     {
-        first.command = format!("{start}--cohort {} --version {}", line.cohort, line.version);
+        first.command =
+            format!("{start}--cohort {} --version {version}", board::without_board(catalog, &named.product, &named.cohort));
     }
+}
+
+/// Whether a command for `named` may name its version instead: it then changes no board besides `boards` and those that were paused with it.
+fn is_for_all(catalog: &Catalog, named: &Release, boards: &[&Release], is_resumed: bool) -> bool {
+    let is_alike = |it: &&Release| match it.rollout.state {
+        _ if boards.contains(it) => true,
+        RolloutState::Paused => is_resumed && it.rollout.paused_at == named.rollout.paused_at,
+        RolloutState::RolledBack => is_resumed || it.rollout.revert_to.is_some(),
+        RolloutState::Draft | RolloutState::Active | RolloutState::Completed => is_resumed,
+    };
+    of_version(catalog, named).is_ok_and(|all| all.iter().all(is_alike))
 }
 
 /// The devices by cohort and release. If that scan would take too long, each counts in the cohort of its release.

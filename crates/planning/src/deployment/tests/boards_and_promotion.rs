@@ -86,7 +86,7 @@ fn a_pause_of_several_cohorts_includes_one_that_has_the_version_twice() {
     let mut cluster = with_boards(&[("1.1.0", "pi")]);
     cluster.apply(BETA);
     cluster.apply("{kind: bundle, id: plain, product: web, version: 1.1.0}");
-    for id in ["one", "two, previous: one"] {
+    for id in ["one", "two, previous: [one]"] {
         cluster.apply(&format!("{{kind: release, id: {id}, product: web, cohort: beta, bundle: plain, adopt: completed}}"));
     }
     let (product, version) = (ProductId::new("web").unwrap(), Some("1.1.0".to_owned()));

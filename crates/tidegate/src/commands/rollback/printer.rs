@@ -1,5 +1,6 @@
 //! Prints the plan and the result of a rollback. Those of several boards share one table, and what they have in common appears once.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_client::admin::v1::RollbackResponse;
@@ -16,48 +17,53 @@ const COLUMNS: &str = "release, cohort, back to=target";
 
 pub struct Printer {
     output: Output,
-    /// With several boards: the latest result of each, by release.
-    rows: Option<BTreeMap<String, Value>>,
-    shown: BTreeSet<String>,
+    /// The number of rollbacks.
+    pub boards: usize,
+    /// With several: the latest result of each, by release.
+    rows: RefCell<BTreeMap<String, Value>>,
+    shown: RefCell<BTreeSet<String>>,
 }
 
 impl Printer {
-    pub fn single(output: Output) -> Self {
-        Self { output, rows: None, shown: BTreeSet::new() }
+    pub fn new(output: Output, boards: usize) -> Self {
+        Self { output, boards, rows: RefCell::default(), shown: RefCell::default() }
     }
 
-    pub fn boards(output: Output) -> Self {
-        Self { rows: Some(BTreeMap::new()), ..Self::single(output) }
+    fn is_new(&self, line: &str) -> bool {
+        self.shown.borrow_mut().insert(line.to_owned())
     }
 
     /// Prints a line, unless it was printed before.
-    pub fn once(&mut self, line: &str) {
-        if self.shown.insert(line.to_owned()) {
+    pub fn once(&self, line: &str) {
+        if self.is_new(line) {
             note(line);
         }
     }
 
-    /// What precedes a count of this plan's devices.
-    pub fn prefix(&self, plan: &RollbackResponse) -> String {
-        self.rows.as_ref().map(|_| format!("{}: ", plan.release)).unwrap_or_default()
+    /// Prints how far a rollback is. Among several, one without devices is left out.
+    pub fn count(&self, plan: &RollbackResponse, line: &str, progress: Option<&Progress>) {
+        match progress {
+            _ if self.boards == 1 => note(line),
+            None => self.once(line),
+            Some(Progress(counts)) if counts.devices.is_empty() => {}
+            Some(_) => note(format!("{}: {line}", plan.release)),
+        }
     }
 
     /// Without a preview, the write itself says whether it needs a review.
-    pub fn plan(&mut self, plan: &RollbackResponse, is_preview: bool) {
+    pub fn plan(&self, plan: &RollbackResponse, is_preview: bool) {
         let (release, cohort) = (&plan.release, &plan.cohort);
-        match (&self.rows, &plan.target) {
-            (Some(rows), _) if rows.contains_key(release) => return,
-            (Some(_), _) => {} // The table has the targets.
-            (None, Some(target)) if plan.is_in_effect => {
-                note(format!("the rollback of {release} to {target} is already in effect"))
-            }
-            (None, Some(target)) => {
+        match &plan.target {
+            _ if self.rows.borrow().contains_key(release) => return,
+            _ if self.boards > 1 => {} // The table has the targets.
+            Some(target) if plan.is_in_effect => note(format!("the rollback of {release} to {target} is already in effect")),
+            Some(target) => {
                 let live: Vec<_> =
                     plan.releases.iter().filter(|id| !plan.withdrawn_before.contains(id)).map(String::as_str).collect();
                 note(format!("plan: withdraw {} in cohort {cohort}, and send its devices back to {target}", live.join(" and ")));
             }
-            (None, None) if plan.is_in_effect => {}
-            (None, None) => note(format!("plan: only stop {release} in cohort {cohort}")),
+            None if plan.is_in_effect => {}
+            None => note(format!("plan: only stop {release} in cohort {cohort}")),
         }
         if let [_, others @ ..] = &plan.releases[..]
             && !others.is_empty()
@@ -69,14 +75,14 @@ impl Printer {
         }
         plan.notices.iter().for_each(|notice| self.once(&format!("warning: {notice}")));
         if let Some(mut written) = plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()) {
-            written.warnings.retain(|it| (is_preview || it.code != "REVIEW_REQUIRED") && self.shown.insert(it.message.clone()));
+            written.warnings.retain(|it| (is_preview || it.code != "REVIEW_REQUIRED") && self.is_new(&it.message));
             apply::warn(&written);
         }
-        Progress::of(plan).iter().for_each(|progress| note(format!("{}{progress}", self.prefix(plan))));
+        Progress::of(plan).iter().for_each(|progress| self.count(plan, &progress.to_string(), Some(progress)));
     }
 
     /// Prints how far an earlier rollback of the release has come, if there is one.
-    pub async fn refused(&mut self, client: &Client, plan: &RollbackResponse) {
+    pub async fn refused(&self, client: &Client, plan: &RollbackResponse) {
         let Ok(release) = ReleaseId::new(&plan.release) else { return };
         let progress = client.rollback_progress(&release).await.ok().filter(|it| !it.devices.is_empty()).map(Progress);
         if let Some(progress) = &progress {
@@ -87,7 +93,7 @@ impl Printer {
         }
     }
 
-    pub fn result(&mut self, plan: &RollbackResponse, progress: Option<&Progress>) {
+    pub fn result(&self, plan: &RollbackResponse, progress: Option<&Progress>) {
         let optional = |value: &Option<String>| value.as_ref().map_or(Value::Null, text);
         let value = map([
             ("release", text(&plan.release)),
@@ -96,15 +102,16 @@ impl Printer {
             ("target_version", optional(&plan.target_version)),
             ("devices", progress.map_or(Value::Null, Progress::to_value)),
         ]);
-        match &mut self.rows {
-            Some(rows) => drop(rows.insert(plan.release.clone(), value)),
-            None => print(self.output, &value, &columns(COLUMNS)),
+        if self.boards > 1 {
+            self.rows.borrow_mut().insert(plan.release.clone(), value);
+        } else {
+            print(self.output, &value, &columns(COLUMNS));
         }
     }
 
     /// Prints the results of all boards.
     pub fn finish(self) {
-        if let Some(rows) = self.rows.filter(|rows| !rows.is_empty()) {
+        if let Some(rows) = Some(self.rows.into_inner()).filter(|rows| !rows.is_empty()) {
             print_documents(self.output, rows.into_values().collect(), &columns(COLUMNS));
         }
     }

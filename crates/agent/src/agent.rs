@@ -44,7 +44,7 @@ const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// A message to a running agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Control {
-    /// Reload the user's choices.
+    /// Reload the user's choices, and check.
     Reload,
     /// Stop the payload and exit.
     Stop,
@@ -158,7 +158,10 @@ pub(crate) async fn run_on(host: Host, settings: Settings, mut controls: mpsc::R
                 agent.stop(control).await;
                 return Ok(control);
             }
-            Some(Control::Reload) => agent.reload_launched(),
+            Some(Control::Reload) => {
+                agent.machine.check_by(now);
+                agent.reload_launched();
+            }
             None => {}
         }
     }

@@ -84,6 +84,8 @@ pub enum Command {
     Join(Box<Join>),
     /// Show the installed version, the pending update and the next check
     Status,
+    /// Check for updates now, without approving any
+    Check,
     /// The commands of the device's user.
     #[command(flatten)]
     User(UserCommand),
@@ -128,6 +130,8 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
             let text = if is_json { status.to_json() } else { status.to_string() };
             return print(&text);
         }
+        Some(Command::Check) if crate::commands::notify(&dir) => return print("agent notified"),
+        Some(Command::Check) => return Err(Error::Refused("the agent is not running")),
         Some(Command::Version) => return Ok(writeln!(std::io::stdout(), "tidegate-agent {}", env!("CARGO_PKG_VERSION"))?),
         Some(Command::User(user_command)) => user_command,
     };
@@ -135,10 +139,12 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
         return Err(Error::Usage("this agent runs several services: name one with --service".to_owned()));
     }
     user_command.check(&dir)?;
-    if *user_command == UserCommand::Approve
-        && let Some(Pending { target, .. }) = Status::read(&dir, 0).ok().and_then(|status| status.pending)
-    {
-        writeln!(std::io::stderr(), "approving {}; a newer release needs another approval", sanitize(target.name()))?;
+    if *user_command == UserCommand::Approve {
+        let subject = match Status::read(&dir, 0).ok().and_then(|status| status.pending) {
+            Some(Pending { target, is, .. }) => format!("only {} ({is})", sanitize(target.name())),
+            None => "what a check within a minute returns, since nothing is pending; `check` approves nothing".to_owned(),
+        };
+        writeln!(std::io::stderr(), "approving {subject}")?;
     }
     let is_running = crate::commands::submit(&dir, user_command, platform.clock.wall_ms())?;
     let when = if is_running { "agent notified" } else { "saved; takes effect when the agent starts" };

@@ -14,7 +14,7 @@ use crate::state::{Phase, UserChoices};
 pub enum UserCommand {
     /// Confirm that the installed update works
     Confirm,
-    /// Check now, and install the pending release once its stage admits this device, even outside a window or after a failure
+    /// Install the pending release, or else the one on offer now, even if it asks, has failed, or the window is closed
     Approve,
     /// Disable updates until `opt-in`
     OptOut,
@@ -82,10 +82,13 @@ pub fn submit(dir: &DataDir, user_command: &UserCommand, now: i64) -> Result<boo
         return Err(crate::data_dir::DataDirError::Empty(dir.path().to_owned()).into());
     }
     write(dir, user_command, now)?;
-    match dir.lock_holder().and_then(Pid::from_raw) {
-        Some(agent) => Ok(kill_process(agent, Signal::HUP).is_ok()),
-        None => Ok(false),
-    }
+    Ok(notify(dir))
+}
+
+/// Makes the agent reload and check. Returns `false` if none is running.
+#[must_use]
+pub fn notify(dir: &DataDir) -> bool {
+    dir.lock_holder().and_then(Pid::from_raw).is_some_and(|agent| kill_process(agent, Signal::HUP).is_ok())
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use tidegate_signing::JoinToken;
 use self::service_file::ServiceFile;
 use self::service_flags::ServiceFlags;
 use crate::agent::AgentError;
+use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::host::{Host, Tls};
 use crate::join_error::JoinError;
@@ -113,6 +114,9 @@ pub(crate) async fn join(join: &Join, dir: &Path, platform: Platform) -> Result<
         ["enable", "restart"].into_iter().try_for_each(|verb| systemd::systemctl(&[verb, UNIT])).map_err(JoinError::Start)?;
         lines.push("the agent is running; see `tidegate-agent status`".to_owned());
     } else {
+        if DataDir::new(vfs, dir.clone()).is_locked() {
+            lines.push("the running agent keeps its old settings until you restart it".to_owned());
+        }
         lines.push(format!("start the agent with: tidegate-agent --dir {} {options}", dir.display()));
     }
     Ok(lines.join("\n"))

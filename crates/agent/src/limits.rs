@@ -36,6 +36,9 @@ pub const UNOFFERED_RETENTION_MS: i64 = 7 * 24 * 3_600_000;
 /// How long an approval is valid.
 pub const APPROVAL_MS: i64 = 24 * 3_600_000;
 
+/// How long an approval without a pending release waits for its check. It must not cover a release that is published later.
+pub const APPROVAL_CHECK_MS: i64 = 60_000;
+
 /// Longest time between two successful checks, whatever the upstream asks for. The check is the device's heartbeat, and the cluster
 /// counts a device as silent after a day.
 pub const CHECK_INTERVAL_MS_MAX: i64 = 6 * 3_600_000;

@@ -27,7 +27,7 @@ pub use install::{Exit, ExitStatus, Wanted};
 pub use offer::{CheckContext, FailureKind, FetchFailure, is_digest};
 pub use steps::{Children, Observed, Step};
 
-use crate::limits::{APPROVAL_MS, UNOFFERED_RETENTION_MS};
+use crate::limits::{APPROVAL_CHECK_MS, APPROVAL_MS, UNOFFERED_RETENTION_MS};
 use crate::messages::Target;
 use crate::state::{ErrorRecord, Phase, State, UserChoices};
 
@@ -269,8 +269,9 @@ impl Machine {
         if choices.deferred_at_ms != applied.deferred_at_ms {
             user.deferred_until_ms = choices.deferred_at_ms.map(|_| now.saturating_add(choices.deferred_for_ms));
         }
-        if choices.approved_at_ms.is_some() && choices.approved_at_ms != applied.approved_at_ms {
-            user.approved_until_ms = Some(now + APPROVAL_MS);
+        if let Some(at) = choices.approved_at_ms.filter(|at| Some(*at) != applied.approved_at_ms) {
+            let until = if self.state.update.is_some() { now + APPROVAL_MS } else { at.min(now) + APPROVAL_CHECK_MS };
+            user.approved_until_ms = Some(until).filter(|until| now < *until);
             user.deferred_until_ms = None;
             self.state.blocked.clear();
             self.state.checks.due_ms = now;

@@ -222,13 +222,26 @@ async fn an_update_is_downloaded_as_a_delta() {
     device.stop().await;
 }
 
-/// A site downloads a file once. A broken peer is skipped.
+#[tokio::test]
+async fn a_reload_checks_at_once_and_approves_nothing() {
+    let mut device = Device::service().await;
+    device.upstream.responds(|_| serde_json::json!({"eligible": false, "reason": "UP_TO_DATE", "retry_after_s": 3_600}));
+    device.start();
+    device.until("it has checked", |device| device.status().is_some_and(|status| status.reason.is_some())).await;
+    device.control().await;
+    device.until("it has checked again", |device| device.upstream.recorded.lock().unwrap().checks.len() == 2).await;
+    let checks = device.upstream.recorded.lock().unwrap().checks.clone();
+    assert_eq!(checks[0], checks[1]);
+    device.stop().await;
+}
+
 /// With its own IP address, no other listener can take the port before the agent has bound it.
 fn sharing(host: u8) -> Option<Sharing> {
     let address = std::net::TcpListener::bind(format!("127.0.12.{host}:0")).ok()?.local_addr().ok()?;
     Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 })
 }
 
+/// A site downloads a file once. A broken peer is skipped.
 #[tokio::test]
 async fn devices_of_a_site_fetch_from_each_other() {
     let mut first = Device::service().await;

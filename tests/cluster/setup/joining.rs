@@ -108,6 +108,7 @@ async fn a_revoked_machine_joins_again_and_keeps_its_settings() {
         warning: this device key is new; [..]
         service app verifies no signatures; [..]
         kept these settings in [..]app.toml: with
+        the running agent keeps its old settings until you restart it
         $ start-agent m tidegate-agent join --product app --with zone=a > /dev/null; grep with m.etc/services/app.toml
         with = ["env=prod", "zone=a"]
         $ grep -c 'site a' m.etc/agent.env

@@ -5,7 +5,9 @@ use tidegate_delta::Format;
 use tidegate_model::platform::Platform;
 
 use super::{Machine, backoff_ms};
-use crate::limits::{ADMISSION_WAIT_MS, CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX};
+use crate::limits::{
+    ADMISSION_WAIT_MS, APPROVAL_MS, CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX,
+};
 use crate::messages::{Artifact, CheckResponse, Kind, Target};
 use crate::state::{CheckSchedule, Hold, Instruction, Phase, State, Update};
 
@@ -172,6 +174,8 @@ impl Machine {
         let is_unused = response.reason == "UP_TO_DATE" || self.state.update.is_none() && self.state.checks.due_ms > now;
         if is_replaced || context.is_interactive && is_unused {
             self.state.user.approved_until_ms = None;
+        } else if before.is_none() && self.state.update.is_some() {
+            self.state.user.approved_until_ms = self.state.user.approved_until_ms.map(|_| now + APPROVAL_MS);
         }
     }
 

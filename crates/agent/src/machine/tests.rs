@@ -401,6 +401,21 @@ fn an_approval_is_for_the_pending_release_or_else_for_that_of_its_own_check() {
 }
 
 #[test]
+fn an_approval_without_a_pending_release_needs_its_check_within_a_minute() {
+    let ask = CheckResponse { install_mode: Some("ask".to_owned()), ..offer("r1") };
+    for (stopped_ms, offline_ms, is_approved) in [(0, 59_000, true), (0, 60_000, false), (60_000, 0, false)] {
+        let mut device = Device::new(SERVICE);
+        let at = device.now;
+        device.now += stopped_ms;
+        device.choices(|choices| choices.approved_at_ms = Some(at)).now += offline_ms;
+        device.machine.tick(device.now);
+        device.receives(&ask).now += 3_600_000;
+        device.machine.tick(device.now);
+        assert_eq!(device.machine.may_install(), is_approved, "{stopped_ms} {offline_ms}");
+    }
+}
+
+#[test]
 fn a_restart_ends_a_backoff_but_not_the_check_interval() {
     let mut device = Device::new(SERVICE);
     device.receives(&nothing("UP_TO_DATE"));

@@ -35,12 +35,16 @@ impl<'s> Download<'s> {
         now: Timestamp,
     ) -> Option<Self> {
         let install_after = held.next_eligible_at.filter(|opens| *opens <= now.plus(DOWNLOAD_AHEAD_MAX))?;
-        let decide = |ignores_stages| {
-            let premises = Premises { asks_user: true, ignores_windows: true, ignores_stages, ..Premises::default() };
+        let decide = |asks_user, ignores_stages| {
+            let premises = Premises { asks_user, ignores_windows: true, ignores_stages, ..Premises::default() };
             decide_under(guard.snapshot(), request, query, premises, now)
         };
         // A roster gives no slot to a device outside its window, and a download needs none.
-        let open = Some(decide(false)).filter(|open| open.reason != Reason::NotInPhase).unwrap_or_else(|| decide(true));
+        let admitted =
+            |asks| Some(decide(asks, false)).filter(|it| it.reason != Reason::NotInPhase).unwrap_or_else(|| decide(asks, true));
+        // A release that waits for approval must not displace one that the device would install, such as a rollback.
+        let open =
+            Some(admitted(abilities.asks_user)).filter(|it| it.reason != Reason::NeedsUser).unwrap_or_else(|| admitted(true));
         let target = open.target.filter(|_| open.is_offer() && open.install_mode != InstallMode::Info)?;
         let (release, bundle) = (target.release.map(ReleaseId::as_str), target.bundle.id.as_str());
         let artifacts = files::fitting(Some(&target), guard, request, abilities);

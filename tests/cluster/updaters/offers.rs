@@ -51,6 +51,7 @@ async fn the_user_is_asked_until_the_deadline() {
 async fn a_device_downloads_before_its_window_unless_the_release_is_paused() {
     let cluster = Cluster::start(1).await;
     deploy(&cluster, "2.0.0", &[]).await;
+    cluster.run(&["promote", "os", "--full", "--reason=test"]).await;
     let opens = Timestamp::from_millis(Platform::system().clock.wall_ms()).plus(Span::from_secs(2 * 3_600)).as_millis() / 60_000;
     let window = format!("{{cron: '{} {} * * *', duration: 2m}}", opens % 60, opens / 60 % 24);
     cluster
@@ -64,4 +65,13 @@ async fn a_device_downloads_before_its_window_unless_the_release_is_paused() {
     assert_eq!(early["download"]["install_after"], early["next_eligible_at"]);
     cluster.run(&["pause", "os"]).await;
     assert_eq!(check(&cluster).await["download"], Value::Null);
+
+    cluster.run(&["resume", "os", "--yes"]).await;
+    deploy(&cluster, "3.0.0", &[]).await;
+    cluster.run(&["rollback", "os", "--no-wait"]).await;
+    deploy(&cluster, "4.0.0", &["--ask"]).await;
+    fleet::catch_up(&cluster).await;
+    let request = json!({"product": "os", "device": "d2", "version": "3.0.0"});
+    let early = cluster.device(0).check(&request, TIMEOUT).await.unwrap().body;
+    assert_eq!(early["download"]["version"], "2.0.0", "the rollback does not wait for the approval of the fix");
 }

@@ -603,6 +603,15 @@ fn a_device_that_has_only_downloaded_the_bad_release_and_runs_a_third_is_not_cou
 }
 
 #[test]
+fn a_device_that_had_updated_past_the_bad_release_is_not_counted() {
+    let mut runner = completed();
+    checks(runner.reported(0..1, "r1", Succeeded), 0, "r1", Some("r2"));
+    checks(runner.at(10).reported(0..1, "r2", Succeeded), 0, "r2", None);
+    roll_back(runner.at(60), "r1", None, false).unwrap();
+    assert_eq!(progress(&runner, "r1"), "");
+}
+
+#[test]
 fn a_device_that_went_back_in_an_earlier_rollback_is_not_counted_again() {
     let mut runner = Runner::new();
     runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test").reported(0..2, "r1", Succeeded);

@@ -234,8 +234,10 @@ impl Subject {
             });
             let state = attempt.unwrap_or(if is_unsure { Return::Pending } else { Return::Back });
             // It left another of the releases without this rollback's help, for example in an earlier one.
-            // Or it runs a third version, and has only downloaded this one.
-            let has_not_tried = |id| health.trial(id, known.key).is_none_or(|trial| !needs_target && trial.outcomes.is_empty());
+            // Or it runs a third version, and has only downloaded this one, or left it before the rollback.
+            let has_left_since = seen.runs.as_ref().and_then(|runs| seen.offer_of(runs)).is_none_or(is_since);
+            let has_not_tried =
+                |id| health.trial(id, known.key).is_none_or(|it| !needs_target && (it.outcomes.is_empty() || !has_left_since));
             let is_unaffected = state == Return::Back && !was_sent_back && self.own.iter().all(has_not_tried);
             return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };

@@ -293,7 +293,7 @@ async fn under_review_a_rollback_stops_more_boards_than_one_person_may_propose_c
         70
         $ tidegate --token-file b $(grep -o 'change approve [0-9 ]*' log) 2>&1 > shown | grep -c 'approved and executed'; test $(wc -l < shown) -lt 120
         70
-        $ tidegate --token-file a rollback app --no-wait 2>&1 | grep -c 'is already in effect'
-        70";
+        $ tidegate --token-file a rollback app --no-wait 2>&1 | grep 'is already in effect'
+        the rollback is already in effect for 70 boards";
     run(&cluster, steps).await;
 }

@@ -92,7 +92,7 @@ impl Selection {
         }
         let state = |it: &Release| if it.rollout.state == RolloutState::RolledBack { ", withdrawn" } else { "" };
         let names = Vec::from_iter(releases.iter().map(|it| format!("{} in cohort {}{}", it.id, it.cohort, state(it))));
-        let flags = if self.version.is_some() { "--cohort, or its ID as --version" } else { "--cohort or --version" };
+        let flags = if self.version.is_some() { "--cohort, or its ID as --version" } else { "--env, --cohort or --version" };
         let rule = format!("has several releases that match ({}): choose one with {flags}", names.join(", "));
         Ok(Found { releases, ambiguity: Some(Invalid::new("product", self.product.as_str(), rule)) })
     }
@@ -152,8 +152,8 @@ fn window_notice(catalog: &Catalog, release: &Release) -> Option<String> {
     let (first, others) = (windows.next()?, if windows.next().is_some() { "; there are others" } else { "" });
     let (audience, times) = (crate::holds::audience(first), crate::holds::describe(first.window.as_ref()?));
     Some(format!(
-        "maintenance window {} covers {audience}, and a rollback waits for it while it is closed: {times}{others}",
-        first.id
+        "maintenance window {id} covers {audience}, and a rollback waits for it while it is closed: {times}{others}. To go back now: tidegate delete hold {id}",
+        id = first.id
     ))
 }
 
@@ -220,6 +220,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
                 Some(other) if tidegate_model::withdrawal::is_superseded_healthy(other) => {
                     "; its gates have passed only for some devices, so to go back to it instead, name it with --to"
                 }
+                Some(other) if is_completed_elsewhere(catalog, other) => {
+                    "; it has passed its gates only in another cohort, so devices that go back further get it again if you move them there"
+                }
                 Some(_) | None => "",
             };
             format!("{id} is skipped, and any devices that run it keep it{instead}; to send those back too: tidegate rollback {product} --version {id}")
@@ -265,7 +268,18 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
             command.map(|command| format!("this cohort has no earlier version; add one, and repeat the rollback: {command}")),
         );
     }
+    if let Err(Refusal::Stopped(id)) = &way_back
+        && let Some(target) = catalog.releases().get(id).map(|stored| &stored.body)
+        && (target.rollout.state == RolloutState::Paused && !target.rollout.gate_failed)
+    {
+        notices.push(format!("to offer the target again: tidegate resume {}", cohorts::flags(catalog, target)));
+    }
     Plan { command, way_back, notices }
+}
+
+fn is_completed_elsewhere(catalog: &Catalog, release: &Release) -> bool {
+    let mut others = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort != release.cohort);
+    others.any(|it| it.bundle == release.bundle && it.rollout.state == RolloutState::Completed)
 }
 
 fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {

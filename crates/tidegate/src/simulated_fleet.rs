@@ -32,6 +32,8 @@ pub struct Device {
     pinned: Option<String>,
     fault: Option<Fault>,
     pub has_failed: bool,
+    /// Whether it has finished any installation.
+    pub has_tried: bool,
     /// Why its last check brought no offer.
     pub reason: Option<String>,
     next_check_at: Instant,
@@ -93,12 +95,18 @@ impl Device {
             pinned: None,
             fault,
             has_failed: false,
+            has_tried: false,
             reason: None,
             next_check_at: Instant::now() + delay,
             installs: None,
             reports: 0,
             credential: None,
         }
+    }
+
+    /// Makes it report this board, unless it has one.
+    pub fn assume_board(&mut self, name: &str) {
+        self.facts.attributes.entry("board".to_owned()).or_insert_with(|| name.to_owned());
     }
 
     /// Gives it a credential of the batch `simulated`.
@@ -156,7 +164,7 @@ impl Device {
     fn finish(&mut self, behaviour: &Behaviour, release: String, version: Option<String>) -> InstallEvent {
         let mut event = self.event(behaviour, &release, InstallEventKind::Succeeded);
         let fault = self.fault.as_ref().filter(|fault| fault.release.as_ref().is_none_or(|bad| *bad == release));
-        self.has_failed = fault.is_some();
+        (self.has_failed, self.has_tried) = (fault.is_some(), true);
         match fault {
             Some(fault) => {
                 (event.kind, event.code, event.message) =

@@ -243,7 +243,11 @@ async fn boards_in_the_same_state_share_their_advice_warnings_and_table() {
         assert_eq!((table.lines().count(), notes.matches("still offers this version").count()), (4, 1), "{table}{notes}");
     }
     assert_has(&site.run("resume app --cohort stable", 0).await.1, &["nothing was changed: app-3.0.0:gw, ", " are withdrawn"]);
-    assert_has(&site.run("pause app --version 2.0.0", 0).await.1, &["paused 3 rollouts"]);
+    let target = "app --cohort stable --version 2.0.0";
+    assert_has(&site.run("pause app --cohort stable", 0).await.1, &[&format!("to interrupt it: tidegate pause {target}\n")]);
+    assert_has(&site.run("promote app --cohort stable --to beta", 1).await.1, &["app-3.0.0:pi are stopped"]);
+    assert_has(&site.run(&format!("pause {target}"), 0).await.1, &["paused 3 rollouts"]);
+    assert_has(&site.run("rollback app --cohort stable", 1).await.1, &[&format!("tidegate resume {target}\n")]);
     assert!(!site.run("status", 0).await.0.contains("--version app-2.0.0:"), "each hint continues all boards");
 }
 
@@ -259,12 +263,45 @@ async fn the_first_release_of_a_cohort_gets_a_rollback_target_from_its_hint() {
         site.run("promote app --full --reason test", 0).await;
         let hint = "promote app --cohort stable --version 2.0.0 --to beta --insert-unphased";
         assert_has(&site.run(&format!("{deploy} --version 3.0.0 --cohort beta"), 0).await.1, &[hint]);
-        assert_eq!(site.run("rollback app --cohort beta", 1).await.1.matches(hint).count(), 1);
+        assert_has(&site.run("rollback app --cohort beta", 1).await.1, &[&format!("{hint}\n  what to do: ")]);
         for command in [hint, hint] {
             site.run(command, 0).await;
         }
         assert_has(&site.run("rollback app --cohort beta", 0).await.0, &["app-beta-2.0.0"]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_to_a_version_takes_the_boards_that_lack_a_hotfix_too() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    for (version, boards) in [("2.0.0", &["gw", "nuc", "pi"][..]), ("3.0.0", &["gw", "pi"]), ("3.0.1", &["pi"])] {
+        let files = String::from_iter(boards.iter().map(|board| format!("{file},board={board} ")));
+        site.run(&format!("deploy {files}--product app --version {version} --no-wait"), 0).await;
+        site.run("promote app --full --reason test", 0).await;
+    }
+    let withdrawn = async |flags: &str| {
+        let (table, _) = site.run(&format!("rollback app --no-wait {flags}"), 0).await;
+        Vec::from_iter(table.lines().skip(1).filter_map(|row| row.split_whitespace().next().map(str::to_owned)))
+    };
+    assert_eq!(withdrawn("--dry-run").await, ["app-3.0.1:pi"]);
+    assert_eq!(withdrawn("--dry-run --to 2.0.0 --board pi").await, ["app-3.0.1:pi"]);
+    for _ in 0..2 {
+        assert_eq!(withdrawn("--to 2.0.0").await, ["app-3.0.0:gw", "app-3.0.1:pi"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn simulated_devices_have_the_board_of_their_release_and_other_boards_need_no_attention() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    let deploy = format!("deploy {file},board=gw {file},board=pi --product app --no-wait --version");
+    site.run(&format!("{deploy} 2.0.0"), 0).await;
+    site.run("promote app --full --reason test", 0).await;
+    site.run(&format!("{deploy} 3.0.0 --bake 1s"), 0).await;
+    site.run("device simulate --product app --devices 3 --on app-2.0.0:pi --ask-every 1s --until app-3.0.0:pi --for 2m", 0).await;
+    let (rows, attention) = status(&site).await;
+    assert!(rows.iter().any(|row| row.starts_with("stable:pi 3.0.0 COMPLETED")) && attention == 0, "{rows:?} {attention}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,6 +5,7 @@ use tidegate_controller::scans::{Overview, Trouble, operator_holds};
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{Release, RolloutState};
 use tidegate_planning::diagnosis::{self, Severity};
+use tidegate_planning::rollback::boards;
 use tidegate_proto::admin::v1::{GetStatusRequest, MemberState};
 use tidegate_replica::Result;
 
@@ -50,6 +51,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let tone = |release: &Release| summary::label(&cx.status(release)).0;
     let mut stopped: Vec<_> =
         index.open.iter().map(|stored| (tone(&stored.body), &stored.body)).filter(|(tone, _)| *tone <= Tone::Warn).collect();
+    stopped.retain(|(_, release)| !boards::is_idle(&cx.view.catalog, release));
     // Devices are on a bad release while a rollback is unfinished.
     stopped.sort_by_key(|(tone, release)| (release.rollout.state != RolloutState::RolledBack, *tone));
     // They come first, because nothing has stopped them yet.

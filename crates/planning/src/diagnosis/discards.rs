@@ -48,7 +48,8 @@ pub fn of_discards(total: &DiscardedReports, latest: Option<&KnownDevice>) -> Fi
     } else {
         "switch the devices off, or set their state to active"
     };
-    Finding::warning("device reports", format!("{subject}: {}; latest from {last_device} at {at}", counts.join("; ")), advice)
+    let device = if last_device.is_empty() { "a forgotten device" } else { last_device };
+    Finding::warning("device reports", format!("{subject}: {}; latest from {device} at {at}", counts.join("; ")), advice)
 }
 
 fn events(unauthenticated: u64, decommissioned: u64) -> Option<String> {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Catalog, CohortId, Invalid, Release, RolloutState, Stored, board, version_of};
+use tidegate_model::{Catalog, CohortId, HeldCause, Invalid, Release, RolloutState, Stored, board, version_of};
 
-use super::{Found, Selection, is_named};
+use super::{Found, Selection, is_named, target_named};
 use crate::graph;
 
 /// The releases of all boards that have the version of `release` in its cohort. Empty if boards have no releases of their own there.
@@ -18,6 +18,12 @@ pub fn of_version<'c>(catalog: &'c Catalog, release: &Release) -> Result<Vec<&'c
         version: Some(version.to_owned()),
     };
     Ok(selection.resolve_boards(catalog, None)?.unwrap_or_default())
+}
+
+/// Whether its board has no devices while another board of the version has some. That needs no attention.
+pub fn is_idle(catalog: &Catalog, release: &Release) -> bool {
+    let lacks_devices = |it: &Release| it.rollout.held().is_some_and(|held| held.cause == HeldCause::NoDevices);
+    lacks_devices(release) && of_version(catalog, release).is_ok_and(|all| !all.into_iter().all(lacks_devices))
 }
 
 /// The releases that a pause of all boards stops.
@@ -37,6 +43,24 @@ impl Selection {
         self.find_boards(catalog, board, None)?.map(Found::unambiguous).transpose()
     }
 
+    /// The releases of boards that a rollback withdraws. Going back `to` a version also takes the boards that lack the newest one.
+    pub fn to_roll_back<'c>(
+        &self,
+        catalog: &'c Catalog,
+        board: Option<&str>,
+        to: Option<&str>,
+    ) -> Result<Vec<&'c Release>, Invalid> {
+        let mut named = self.resolve_boards(catalog, board)?.unwrap_or_default();
+        if let (Some(to), Some(&first), None, None) = (to, named.first(), board, &self.version) {
+            let parent = |it: &'c Release| board::without_board(catalog, &self.product, &it.cohort);
+            let mut others = Vec::from_iter(catalog.releases().values().map(|stored| &stored.body));
+            others.retain(|it| it.linked && it.next.is_none() && it.product == self.product && parent(it) == parent(first));
+            others.retain(|it| !named.contains(it) && !is_copy(it) && self.require_own_environment(catalog, it).is_ok());
+            named.extend(others.into_iter().filter(|it| target_named(catalog, it, to).is_ok_and(|target| target != it.id)));
+        }
+        Ok(named)
+    }
+
     /// The release of one `board`, or else those of all boards that have the version. Without a version, that is the newest one, and
     /// the latest release of a board that lags behind if it is in the state `lagging`. `None` if no board has a release of its own there.
     pub fn find_boards<'c>(
@@ -54,7 +78,7 @@ impl Selection {
             return Ok(None);
         }
         // Whatever stops a release stops its copies too.
-        found.retain(|it| board.is_some() || !it.body.id.as_str().ends_with(&format!("@{}", it.body.cohort)));
+        found.retain(|it| board.is_some() || !is_copy(&it.body));
         if let Some(name) = board.map(board::id_part) {
             let has_own = found.iter().any(|it| split(&it.body).is_some_and(|(_, own)| own == name));
             found.retain(|it| {
@@ -96,6 +120,10 @@ impl Selection {
             Ok(Some(Found { releases: named, ambiguity: None }))
         }
     }
+}
+
+fn is_copy(release: &Release) -> bool {
+    release.id.as_str().ends_with(&format!("@{}", release.cohort))
 }
 
 fn is_only_for(catalog: &Catalog, release: &Release, name: &str) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, abridged, board};
+use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, abridged, board, version_of, withdrawal};
 
 use super::{Found, Selection};
 
@@ -75,4 +75,22 @@ pub fn returning_to<'c>(catalog: &'c Catalog, target: &Release) -> Option<&'c Re
     let copies = tidegate_eligibility::copies(catalog, &target.id);
     let mut latest = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.next.is_none());
     latest.find(|it| it.rollout.revert_to.as_ref().is_some_and(|to| *to == target.id || copies.contains(to)))
+}
+
+/// The arguments with which `pause` and `resume` name a release, together with the other boards of its version.
+pub fn flags(catalog: &Catalog, release: &Release) -> String {
+    let version = version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
+    format!(
+        "{} --cohort {} --version {version}",
+        release.product,
+        board::without_board(catalog, &release.product, &release.cohort)
+    )
+}
+
+/// The targets of the rollbacks that are in effect for the latest releases, unless they are stopped.
+pub fn live_targets(catalog: &Catalog) -> impl Iterator<Item = &Release> {
+    let latest = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.next.is_none());
+    let targets =
+        latest.filter(|it| withdrawal::rollback_since(&it.rollout).is_some()).filter_map(|it| it.rollout.revert_to.as_ref());
+    targets.filter_map(|id| Some(&catalog.releases().get(id)?.body)).filter(|it| crate::promotion::is_promotable(it))
 }

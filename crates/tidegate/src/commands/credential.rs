@@ -209,7 +209,10 @@ async fn revoke(client: &Client, product: &ProductId, change: ProductChange) -> 
         note(format!("warning: product {product} is at or near its limit of {REVOCATIONS_MAX} revocations"));
     }
     if before.identity < IdentityMode::All && JoinRole::of_product(product.as_str()).is_none() {
-        note(format!("warning: device identity is {}, so revoked devices still get updates", before.identity.as_str()));
+        note(format!(
+            "warning: device identity of {product} is {}, so revoked devices still get updates",
+            before.identity.as_str()
+        ));
     }
     Ok(())
 }

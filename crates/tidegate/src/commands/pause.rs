@@ -35,6 +35,11 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
         }
     }
     warn_of_others(&catalog, &paused);
+    let is_meant = |it: &&Release| selection.version.is_none() && selection.cohort.iter().all(|own| *own == cohort_of(it));
+    let targets = cohorts::live_targets(&catalog).filter(|it| !paused.contains(it)).filter(is_meant);
+    for flags in BTreeSet::from_iter(targets.map(|it| cohorts::flags(&catalog, it))) {
+        note(format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
+    }
     let flags = [("version", &which.number), ("board", &which.board)];
     let scope = String::from_iter(flags.iter().filter_map(|(flag, value)| Some(format!(" --{flag} {}", value.as_ref()?))));
     for cohort in BTreeSet::from_iter(others.iter().map(|it| cohort_of(it))) {

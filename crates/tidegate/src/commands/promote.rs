@@ -59,16 +59,16 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
     pause::transition_all(client, output, which, &active, (steps, done)).await
 }
 
-/// Fails if the only release is stopped, and warns of those among several.
+/// Fails if all releases are stopped, and otherwise warns of those that are.
 fn check_stopped(releases: &[&Release]) -> Outcome {
-    for Release { id, .. } in releases.iter().filter(|it| !promotion::is_promotable(it)) {
-        if releases.len() == 1 {
-            return Err(Failure::Refused(format!(
-                "ILLEGAL_TRANSITION: {id} is stopped; resume it, or choose another with --version"
-            )));
-        }
-        note(format!("warning: {id} is stopped, and is not promoted"));
+    let stopped = Vec::from_iter(releases.iter().filter(|it| !promotion::is_promotable(it)).map(|it| &it.id));
+    if stopped.len() == releases.len() {
+        let (ids, verb) = (abridged(&stopped), if stopped.len() == 1 { "is" } else { "are" });
+        return Err(Failure::Refused(format!(
+            "ILLEGAL_TRANSITION: {ids} {verb} stopped; resume the version, or choose another with --version"
+        )));
     }
+    stopped.iter().for_each(|id| note(format!("warning: {id} is stopped, and is not promoted")));
     Ok(())
 }
 

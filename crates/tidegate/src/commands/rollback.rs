@@ -39,8 +39,8 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         return one(client, single, arguments).await;
     }
     let (selection, catalog) = which::read(client, &arguments.which).await?;
-    let boards = selection.resolve_boards(&catalog, arguments.which.board.as_deref()).map_err(Failure::usage)?;
-    match boards.unwrap_or_default()[..] {
+    let boards = selection.to_roll_back(&catalog, arguments.which.board.as_deref(), arguments.to.as_deref());
+    match boards.map_err(Failure::usage)?[..] {
         [] => one(client, single, arguments).await,
         [release] => one(client, single, &only(release)).await,
         ref several => {
@@ -120,7 +120,7 @@ async fn one(client: &Client, printer: &Printer, arguments: &Rollback) -> Outcom
             progress.name_devices(client, &target, false).await;
         }
         printer.result(&plan, progress.as_ref());
-        return plan.refusal.map_or(Ok(()), |refusal| Err(Failure::Refused(format!("NO_ROLLBACK: {refusal}"))));
+        return plan.refusal.as_ref().map_or(Ok(()), |refusal| Err(refused(refusal, &plan)));
     }
     if is_asked && !plan.is_in_effect && plan.refusal.is_none() {
         confirm::ask("Withdrawing is permanent. Roll back?")?;
@@ -147,9 +147,7 @@ async fn one(client: &Client, printer: &Printer, arguments: &Rollback) -> Outcom
                 let message = format!("{release} went back to {target}, whose own rollback awaits review as change {change}");
                 return Err(Failure::AwaitsReview(change, message));
             }
-            return Err(Failure::Refused(format!(
-                "NO_ROLLBACK: {release} is stopped, but no device is sent back now: {refusal}"
-            )));
+            return Err(refused(&format!("{release} is stopped, but no device is sent back now: {refusal}"), &plan));
         }
         Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => Some((id, message)),
         done => done.map(|_| None)?,
@@ -190,6 +188,12 @@ async fn one(client: &Client, printer: &Printer, arguments: &Rollback) -> Outcom
             plan.release
         ))),
     }
+}
+
+/// The notices of a refused plan are its remedies, so they come last.
+fn refused(cause: &str, plan: &RollbackResponse) -> Failure {
+    let remedies = plan.notices.iter().filter(|_| plan.refusal.is_some()).map(|notice| format!("\n  {notice}"));
+    Failure::Refused(format!("NO_ROLLBACK: {cause}{}", String::from_iter(remedies)))
 }
 
 /// Fails if the gate of a release between the two has failed. An operator who names no version probably means that one.

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Digest, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Salt};
+use tidegate_model::{Digest, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Salt, board};
 use tidegate_simulator::{Group, Mix};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::simulate::{Failing, tags, values};
+use super::which;
 use crate::cli::device::SimulatedDevices;
 use crate::cli::{Global, Output};
 use crate::exit::{Failure, Outcome};
@@ -36,11 +37,20 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
         run: client.request_id().to_string(),
     };
     let deadline = Instant::now() + time("--for", &arguments.duration)?;
+    if let Some(release) = &until {
+        rollout_state(client, release).await?; // A typo must not leave devices behind.
+    }
     let mut devices = devices(client, &behaviour, arguments).await?;
     if let Some(on) = &arguments.on {
-        let (product, (catalog, _)) = (&behaviour.product, lookup::catalog(client, &behaviour.product).await?);
+        let (product, catalog) = (&behaviour.product, which::catalog(client, &behaviour.product).await?);
         match catalog.releases().get(on.as_str()) {
-            Some(it) => devices.iter_mut().for_each(|device| device.version = it.body.version.as_ref().map(ToString::to_string)),
+            Some(it) => {
+                let board = board::split(&catalog, product, &it.body.cohort).filter(|_| arguments.devices.is_some());
+                for device in &mut devices {
+                    device.version = it.body.version.as_ref().map(ToString::to_string);
+                    board.iter().for_each(|(_, name)| device.assume_board(name));
+                }
+            }
             None => {
                 note(format!("warning: product {product} has no release {on}; see `tidegate get release --product {product}`"))
             }
@@ -81,11 +91,7 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
             break;
         }
     }
-    if let Some(reason) = devices
-        .iter()
-        .find_map(|it| it.reason.as_ref())
-        .filter(|_| devices.iter().all(|it| it.runs == arguments.on && !it.has_failed))
-    {
+    if let Some(reason) = devices.iter().find_map(|it| it.reason.as_ref()).filter(|_| devices.iter().all(|it| !it.has_tried)) {
         note(format!("no device has installed a release; one was last told {reason}, see `tidegate explain {reason}`"));
     }
     show(output, &devices, until.as_ref(), state);

@@ -13,7 +13,7 @@ use tidegate_model::{
     version_of,
 };
 use tidegate_planning::overview::{self, Placement};
-use tidegate_planning::rollback::boards::of_version;
+use tidegate_planning::rollback::boards::{is_idle, of_version};
 use tidegate_planning::status::has_cause;
 use tidegate_planning::{diagnosis, holds, plural};
 
@@ -131,7 +131,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
             _ => String::new(),
         };
         report.rows.push(row([&line.place(), line.version, state(line.releases[0]), &stage], line.devices));
-        let stuck = own.iter().filter(|(release, rollout)| {
+        let stuck = own.iter().filter(|(release, _)| !is_idle(&catalog, release)).filter(|(release, rollout)| {
             needs_attention(release, rollout, placement.own.get(&release.id).is_some_and(|devices| *devices > 0))
         });
         let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -1,12 +1,13 @@
 //! Prints the plan and the result of a rollback. Those of several boards share one table, and what they have in common appears once.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_client::admin::v1::RollbackResponse;
 use tidegate_client::{Client, Written};
 use tidegate_manifest::print::Value;
 use tidegate_model::ReleaseId;
+use tidegate_planning::plural;
 
 use super::progress::Progress;
 use crate::cli::Output;
@@ -21,12 +22,14 @@ pub struct Printer {
     pub boards: usize,
     /// With several: the latest result of each, by release.
     rows: RefCell<BTreeMap<String, Value>>,
+    /// With several: how many were in effect before this command.
+    in_effect: Cell<usize>,
     shown: RefCell<BTreeSet<String>>,
 }
 
 impl Printer {
     pub fn new(output: Output, boards: usize) -> Self {
-        Self { output, boards, rows: RefCell::default(), shown: RefCell::default() }
+        Self { output, boards, rows: RefCell::default(), in_effect: Cell::new(0), shown: RefCell::default() }
     }
 
     fn is_new(&self, line: &str) -> bool {
@@ -55,6 +58,7 @@ impl Printer {
         let (release, cohort) = (&plan.release, &plan.cohort);
         match &plan.target {
             _ if self.rows.borrow().contains_key(release) => return,
+            Some(_) if self.boards > 1 && plan.is_in_effect => self.in_effect.update(|count| count + 1),
             _ if self.boards > 1 => {} // The table has the targets.
             Some(target) if plan.is_in_effect => note(format!("the rollback of {release} to {target} is already in effect")),
             Some(target) => {
@@ -71,9 +75,14 @@ impl Printer {
             let others = others
                 .iter()
                 .map(|id| if plan.withdrawn_before.contains(id) { format!("the withdrawn {id}") } else { id.clone() });
-            note(format!("any devices on {} go back too, and are counted with these", Vec::from_iter(others).join(" or ")));
+            let others = if self.boards > 1 {
+                "releases in between, or on their copies,".to_owned()
+            } else {
+                Vec::from_iter(others).join(" or ")
+            };
+            self.once(&format!("any devices on {others} go back too, and are counted with these"));
         }
-        plan.notices.iter().for_each(|notice| self.once(&format!("warning: {notice}")));
+        plan.notices.iter().filter(|_| plan.refusal.is_none()).for_each(|notice| self.once(&format!("warning: {notice}")));
         if let Some(mut written) = plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()) {
             written.warnings.retain(|it| (is_preview || it.code != "REVIEW_REQUIRED") && self.is_new(&it.message));
             apply::warn(&written);
@@ -111,6 +120,9 @@ impl Printer {
 
     /// Prints the results of all boards.
     pub fn finish(self) {
+        if self.in_effect.get() > 0 {
+            note(format!("the rollback is already in effect for {}", plural(self.in_effect.get(), "board")));
+        }
         if let Some(rows) = Some(self.rows.into_inner()).filter(|rows| !rows.is_empty()) {
             print_documents(self.output, rows.into_values().collect(), &columns(COLUMNS));
         }

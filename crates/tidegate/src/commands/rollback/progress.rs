@@ -60,7 +60,7 @@ impl Progress {
                 plural(delayed as usize, "device")
             ))),
             (0, offline) => Err(Failure::TimedOut(format!(
-                "the rollback continues for {}; each is offered the old version when it checks",
+                "the rollback continues for {}; each is offered the old version when it checks. Remove retired or revoked ones with `tidegate device forget`",
                 plural(offline as usize, "offline device")
             ))),
             (stuck, _) => Err(Failure::Refused(format!("{} did not go back, or failed there", plural(stuck as usize, "device")))),

@@ -83,6 +83,8 @@ async fn one_node_grows_to_three_that_sign_and_enrol_without_the_first() {
         PRODUCT COHORT RUNS SEEN
         app stable app-1.0.0 [..]
         $ tidegate credential revoke --device $(sed -n 's/.* as device //p' m.out) > /dev/null 2>&1
+        $ tidegate check --product app --device $(sed -n 's/.* as device //p' m.out) 2>&1 | grep -c 'was revoked at'
+        1
         $ for file in m/machine-credential $(find m -name credential); do curl -s --cacert m/ca.pem -X POST -H "Authorization: Bearer $(cat $file)" https://10.0.0.2:7400/v1/enrol/app; echo; done | grep -c revoked # retry
         2"#,
         service("early"),

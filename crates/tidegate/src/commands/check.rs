@@ -8,6 +8,7 @@ use tidegate_model::{Cohort, CohortId, DeviceKey, Hold, HoldId, ObjectRef, Produ
 use tidegate_planning::comparison;
 use tidegate_proto::device::v1 as device;
 
+use super::trust;
 use crate::cli::{Check, Output};
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
@@ -54,7 +55,18 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         };
         lines.iter().for_each(print_line);
     }
+    if let Some(key) = &request.device {
+        warn_if_revoked(client, &product, key).await;
+    }
     Ok(())
+}
+
+/// The decision does not consider credentials. A token that may not read them gets no warning.
+async fn warn_if_revoked(client: &Client, product: &ProductId, key: &str) -> Option<()> {
+    let guards = trust::status::table(&client.trust(Some(product), false).await.ok()?).ok()?;
+    let at = guards.get(product)?.revoked_devices.get(key)?;
+    note(format!("warning: {key} was revoked at {at}; with device identity `all`, checks with an older credential are refused"));
+    Some(())
 }
 
 /// The reason for a decision, and what would change it.

@@ -135,9 +135,16 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
         Some(Command::Version) => return Ok(writeln!(std::io::stdout(), "tidegate-agent {}", env!("CARGO_PKG_VERSION"))?),
         Some(Command::User(user_command)) => user_command,
     };
-    if is_ambiguous {
-        return Err(Error::Usage("this agent runs several services: name one with --service".to_owned()));
-    }
+    let dir = match &names[..] {
+        [only] if is_ambiguous => dir.service(only),
+        _ if is_ambiguous => {
+            return Err(Error::Usage(format!(
+                "this agent runs several services: name one with --service ({})",
+                names.join(", ")
+            )));
+        }
+        _ => dir,
+    };
     user_command.check(&dir)?;
     if *user_command == UserCommand::Approve {
         let subject = match Status::read(&dir, 0).ok().and_then(|status| status.pending) {

@@ -101,6 +101,9 @@ async fn a_revoked_machine_joins_again_and_keeps_its_settings() {
         $ tidegate trust set --product app --device-identity all > /dev/null 2>&1
         $ start-agent m $(cat agent) --product app --run --with env=prod --health-port 80 --share 10.0.0.9:7900 --site a > /dev/null
         $ test -s m/services/app/credential # retry
+        $ for command in check opt-in; do tidegate agent $command --dir m; done
+        agent notified
+        agent notified
         $ tidegate credential revoke --device $(sed -n 's/.* as device //p' m.out) > /dev/null 2>&1
         $ start-agent m $(cat agent) --product app --run
         error: JOIN_REFUSED: [..]delete [..]machine-credential to join again

@@ -152,7 +152,7 @@ fn window_notice(catalog: &Catalog, release: &Release) -> Option<String> {
     let (first, others) = (windows.next()?, if windows.next().is_some() { "; there are others" } else { "" });
     let (audience, times) = (crate::holds::audience(first), crate::holds::describe(first.window.as_ref()?));
     Some(format!(
-        "maintenance window {id} covers {audience}, and a rollback waits for it while it is closed: {times}{others}. To go back now: tidegate delete hold {id}",
+        "maintenance window {id} covers {audience}, and a rollback waits for it while it is closed: {times}{others}. To go back now, remove it until the rollback ends: tidegate delete hold {id}",
         id = first.id
     ))
 }

@@ -1,10 +1,13 @@
 //! Typed, linearizable reads.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidegate_client::admin::v1::{KnownDevice, VersionCount};
 use tidegate_client::{Client, Consistency, Error};
-use tidegate_model::{Catalog, DeviceKey, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody};
+use tidegate_model::{
+    Catalog, DeviceKey, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody, Timestamp,
+};
 use tidegate_planning::comparison::catalog_of;
 use tidegate_proto::storage::v1::DiscardedReports;
 
@@ -13,6 +16,12 @@ use crate::exit::Outcome;
 /// Reads an object that must exist.
 pub async fn get<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outcome<T> {
     Ok(downcast::<T>(&client.get(reference, Consistency::Linearizable).await?.value)?.body.clone())
+}
+
+/// When each device was revoked. Empty if the token may not read that.
+pub async fn revoked_devices(client: &Client, product: &ProductId) -> BTreeMap<String, Timestamp> {
+    let guards = client.trust(Some(product), false).await.ok().and_then(|it| crate::commands::trust::status::table(&it).ok());
+    guards.and_then(|guards| Some(guards.get(product)?.revoked_devices.clone())).unwrap_or_default()
 }
 
 /// Reads a release that must exist.

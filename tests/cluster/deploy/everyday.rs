@@ -289,6 +289,10 @@ async fn a_rollback_to_a_version_takes_the_boards_that_lack_a_hotfix_too() {
     for _ in 0..2 {
         assert_eq!(withdrawn("--to 2.0.0").await, ["app-3.0.0:gw", "app-3.0.1:pi"]);
     }
+    assert_eq!(site.run("pause app", 0).await.1.matches("tidegate pause").count(), 1);
+    site.run("pause app --cohort stable --version 2.0.0", 0).await;
+    assert!(!site.run("rollback app --to 2.0.0", 1).await.1.contains("\\n"));
+    assert_has(&site.run("resume app", 0).await.1, &["resumed 3 rollouts"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -316,7 +320,9 @@ async fn a_rollback_counts_the_devices_of_all_boards_while_one_is_not_back() {
     let are_known =
         || async { status(&site).await.0.iter().any(|row| row.contains(" 2.0.0 ") && row.ends_with(" 2")).then_some(()) };
     wait::until("both devices are known", TIMEOUT, are_known).await;
+    site.run("credential revoke --product app --device pi", 0).await;
     let (_, notes) = site.run("rollback app --for 3s", 5).await;
+    assert!(notes.contains("pi was revoked") && !notes.contains("gw was revoked"), "{notes}");
     assert_has(&notes, &["app-2.0.0:gw: 0 of 1 device back", "app-2.0.0:pi: 0 of 1 device back", "continues for 2 of 2 boards"]);
 }
 

@@ -32,7 +32,12 @@ impl Selection {
             let is_interrupted = |it: &&Release| it.rollout.state == RolloutState::Paused && !it.rollout.gate_failed;
             target.filter(is_interrupted).filter(|_| self.version.is_none()).unwrap_or(release)
         };
-        match self.find(catalog, board, Some(RolloutState::Paused))? {
+        let mut found = self.find(catalog, board, Some(RolloutState::Paused))?;
+        // A board that lacks the newest version may be part of the rollback.
+        let mut lagging = self.find(catalog, board, Some(RolloutState::RolledBack))?.releases;
+        lagging.retain(|it| or_target(it) != *it && !found.releases.contains(it));
+        found.releases.extend(lagging);
+        match found {
             Found { releases: all, ambiguity: Some(_) } => {
                 let mut paused = Vec::from_iter(all.into_iter().map(or_target));
                 paused.retain(|it| it.rollout.state == RolloutState::Paused);
@@ -87,10 +92,10 @@ pub fn flags(catalog: &Catalog, release: &Release) -> String {
     )
 }
 
-/// The targets of the rollbacks that are in effect for the latest releases, unless they are stopped.
-pub fn live_targets(catalog: &Catalog) -> impl Iterator<Item = &Release> {
+/// The targets of the rollbacks that are in effect for the latest releases.
+pub fn targets(catalog: &Catalog) -> impl Iterator<Item = &Release> {
     let latest = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.next.is_none());
     let targets =
         latest.filter(|it| withdrawal::rollback_since(&it.rollout).is_some()).filter_map(|it| it.rollout.revert_to.as_ref());
-    targets.filter_map(|id| Some(&catalog.releases().get(id)?.body)).filter(|it| crate::promotion::is_promotable(it))
+    targets.filter_map(|id| Some(&catalog.releases().get(id)?.body))
 }

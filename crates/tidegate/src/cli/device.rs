@@ -107,7 +107,7 @@ pub struct SimulatedDevices {
     /// Simulate N unregistered devices instead of the registered ones
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub devices: Option<u64>,
-    /// Initially installed release
+    /// Initially installed release, which also gives generated devices its board
     #[arg(long, value_name = "RELEASE")]
     pub on: Option<String>,
     /// Percentage of devices whose installation fails, optionally among those with an attribute value

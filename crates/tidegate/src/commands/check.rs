@@ -8,7 +8,6 @@ use tidegate_model::{Cohort, CohortId, DeviceKey, Hold, HoldId, ObjectRef, Produ
 use tidegate_planning::comparison;
 use tidegate_proto::device::v1 as device;
 
-use super::trust;
 use crate::cli::{Check, Output};
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
@@ -55,18 +54,15 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         };
         lines.iter().for_each(print_line);
     }
-    if let Some(key) = &request.device {
-        warn_if_revoked(client, &product, key).await;
+    // The decision does not consider credentials.
+    if let Some(key) = &request.device
+        && let Some(at) = lookup::revoked_devices(client, &product).await.get(key)
+    {
+        note(format!(
+            "warning: {key} was revoked at {at}; with device identity `all`, only a newer credential gets this response"
+        ));
     }
     Ok(())
-}
-
-/// The decision does not consider credentials. A token that may not read them gets no warning.
-async fn warn_if_revoked(client: &Client, product: &ProductId, key: &str) -> Option<()> {
-    let guards = trust::status::table(&client.trust(Some(product), false).await.ok()?).ok()?;
-    let at = guards.get(product)?.revoked_devices.get(key)?;
-    note(format!("warning: {key} was revoked at {at}; with device identity `all`, checks with an older credential are refused"));
-    Some(())
 }
 
 /// The reason for a decision, and what would change it.

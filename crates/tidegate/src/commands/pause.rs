@@ -7,6 +7,7 @@ use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
 use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, board, policy_of, version_of};
 use tidegate_planning::plural;
+use tidegate_planning::promotion::is_promotable;
 use tidegate_planning::rollback::{boards, cohorts};
 
 use super::backup::abridged;
@@ -36,7 +37,8 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
     }
     warn_of_others(&catalog, &paused);
     let is_meant = |it: &&Release| selection.version.is_none() && selection.cohort.iter().all(|own| *own == cohort_of(it));
-    let targets = cohorts::live_targets(&catalog).filter(|it| !paused.contains(it)).filter(is_meant);
+    let named = paused.iter().filter_map(|it| Some(&catalog.releases().get(it.rollout.revert_to.as_ref()?)?.body));
+    let targets = cohorts::targets(&catalog).filter(is_meant).chain(named).filter(|it| is_promotable(it) && !paused.contains(it));
     for flags in BTreeSet::from_iter(targets.map(|it| cohorts::flags(&catalog, it))) {
         note(format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
     }

@@ -61,7 +61,7 @@ async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut
         (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);
         match one(client, printer, board).await {
             Err(Failure::AwaitsReview(id, _)) => changes.push(id),
-            result => keep_refusal(&mut outcome, result)?,
+            result => keep_refusal(printer, &mut outcome, result)?,
         }
     }
     let waits = !arguments.no_wait && !arguments.dry_run && outcome.is_ok();
@@ -80,7 +80,7 @@ async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut
     boards.iter_mut().for_each(|board| board.no_wait = false);
     let results = stream::iter(&boards).map(|board| one(client, printer, board)).buffered(FOLLOWED_MAX).collect::<Vec<_>>().await;
     let (unfinished, others): (Vec<_>, Vec<_>) = results.into_iter().partition(|it| matches!(it, Err(Failure::TimedOut(_))));
-    others.into_iter().try_for_each(|result| keep_refusal(&mut outcome, result))?;
+    others.into_iter().try_for_each(|result| keep_refusal(printer, &mut outcome, result))?;
     outcome?;
     if unfinished.is_empty() {
         return Ok(());
@@ -90,11 +90,11 @@ async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut
 }
 
 /// Makes the refusal of one board the `outcome`, after printing an earlier one. Other failures end the command.
-fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
+fn keep_refusal(printer: &Printer, outcome: &mut Outcome, result: Outcome) -> Outcome {
     match result {
         Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
             if let Err(earlier) = std::mem::replace(outcome, Err(failure)) {
-                note(format!("error: {earlier}"));
+                format!("error: {earlier}").lines().for_each(|line| printer.once(line));
             }
             Ok(())
         }
@@ -257,7 +257,12 @@ async fn follow(
                 )));
             }
             Ok(response) => match Progress::of(&response) {
-                Some(progress) => last.insert(progress).to_string(),
+                Some(progress) => {
+                    if last.is_none() {
+                        progress.name_revoked(client, &request.product).await;
+                    }
+                    last.insert(progress).to_string()
+                }
                 None => "waiting for the fleet state".to_owned(),
             },
             Err(Failure::Unreachable(_)) => "waiting for the cluster".to_owned(),

@@ -155,9 +155,8 @@ async fn report_unchanged(client: &Client, output: Output, release: &Release, mo
         report(output, &release.id, moved, None);
     }
     note(format!("nothing was changed: {} is {}", release.id, render::lifecycle(release.rollout.state)));
-    if let Some(to) = &release.rollout.revert_to {
+    if release.rollout.revert_to.is_some() {
         describe_revert(client, &release.id).await;
-        note(format!("to interrupt that: tidegate pause {} --version {to}", release.product));
     } else if let Ok((status, _)) = fetch::one(client, &release.id).await
         && status.cause == Cause::OriginPaused.as_str()
     {

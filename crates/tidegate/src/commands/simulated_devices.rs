@@ -52,7 +52,11 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
                 }
             }
             None => {
-                note(format!("warning: product {product} has no release {on}; see `tidegate get release --product {product}`"))
+                let of_board = catalog.releases().keys().find(|id| id.as_str().starts_with(&format!("{on}:")));
+                let advice = of_board.map_or(format!("see `tidegate get release --product {product}`"), |id| {
+                    format!("name one board, such as {id}")
+                });
+                note(format!("warning: product {product} has no release {on}; {advice}"))
             }
         }
     }

@@ -11,7 +11,7 @@ use tidegate_controller::scans::Return;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
 use tidegate_model::withdrawal::DOWNGRADE_REFUSED;
-use tidegate_model::{CohortId, DeviceKey, ObjectKind, Release, ReleaseId};
+use tidegate_model::{CohortId, DeviceKey, ObjectKind, ProductId, Release, ReleaseId};
 use tidegate_planning::plural;
 
 use crate::commands::rollout::wait;
@@ -60,7 +60,7 @@ impl Progress {
                 plural(delayed as usize, "device")
             ))),
             (0, offline) => Err(Failure::TimedOut(format!(
-                "the rollback continues for {}; each is offered the old version when it checks. Remove retired or revoked ones with `tidegate device forget`",
+                "the rollback continues for {}; each is offered the old version when it checks. Remove retired ones with `tidegate device forget`",
                 plural(offline as usize, "offline device")
             ))),
             (stuck, _) => Err(Failure::Refused(format!("{} did not go back, or failed there", plural(stuck as usize, "device")))),
@@ -109,6 +109,21 @@ impl Progress {
             }
             if let Some(more) = devices.count.checked_sub(NAMES_MAX as u64).filter(|more| *more > 0) {
                 note(format!("warning: and {more} more; -o json lists the first 100"));
+            }
+        }
+    }
+
+    /// Prints those that are not back and may be locked out.
+    pub async fn name_revoked(&self, client: &Client, product: &str) {
+        let open = self.0.devices.iter().filter(|devices| Return::parse(&devices.state) != Some(Return::Back));
+        let mut keys = Vec::from_iter(open.flat_map(|devices| devices.reasons.keys()));
+        if let Some(product) = ProductId::new(product).ok().filter(|_| !keys.is_empty()) {
+            let revoked = lookup::revoked_devices(client, &product).await;
+            keys.retain(|key| revoked.contains_key(*key));
+            for key in keys.into_iter().take(NAMES_MAX) {
+                note(format!(
+                    "warning: {key} was revoked. Unless it has a new credential, remove it with `tidegate device forget`"
+                ));
             }
         }
     }

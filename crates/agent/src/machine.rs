@@ -139,6 +139,8 @@ pub struct Machine {
     checked_ms: Option<i64>,
     /// The cluster could not place this device without a version, so it reports the oldest one.
     reports_oldest: bool,
+    /// Whether the last check during the current installation no longer offered its release.
+    is_attempt_outdated: bool,
     /// Whether the last attempt to save the state succeeded.
     is_writable: bool,
     /// See [`Self::postpone`].
@@ -160,6 +162,7 @@ impl Machine {
             beside_probe_ms: 0,
             checked_ms: None,
             reports_oldest: false,
+            is_attempt_outdated: false,
             is_writable: true,
             is_postponed: false,
         };

@@ -249,7 +249,7 @@ impl Machine {
         self.state.unhealthy = None;
         self.state.user.approved_until_ms = None;
         self.state.last_error = None;
-        self.check_by(now + self.rules.settle_ms);
+        self.check_by(if self.is_attempt_outdated { now } else { now + self.rules.settle_ms });
     }
 
     /// The install command is about to be run.

@@ -185,7 +185,9 @@ impl Machine {
         if self.is_superseded(response, now) {
             self.supersede(response, now);
         }
-        if self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
+        let begun = self.state.update.as_ref().filter(|update| update.phase.is_begun());
+        self.is_attempt_outdated = begun.is_some_and(|it| response.target().is_none_or(|target| target.key() != it.target.key()));
+        if begun.is_some() {
             return;
         }
         let early = response.early();

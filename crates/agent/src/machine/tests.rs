@@ -416,6 +416,16 @@ fn an_approval_without_a_pending_release_needs_its_check_within_a_minute() {
 }
 
 #[test]
+fn a_release_that_is_withdrawn_during_its_trial_is_followed_by_a_check_at_once() {
+    for (response, is_due) in [(offer("r1"), false), (nothing("WITHDRAWN"), true)] {
+        let mut device = Device::new(SERVICE);
+        device.receives(&offer("r1")).fetches().receives(&offer("r1")).starts();
+        device.receives(&response).stops_surplus().passes_probe();
+        assert_eq!((device.runs(), device.machine.due_check(device.now).is_some()), ("r1", is_due));
+    }
+}
+
+#[test]
 fn a_restart_ends_a_backoff_but_not_the_check_interval() {
     let mut device = Device::new(SERVICE);
     device.receives(&nothing("UP_TO_DATE"));

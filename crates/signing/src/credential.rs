@@ -70,7 +70,7 @@ pub enum Unproven {
     BadSignature,
     #[error("the device credential was issued in the future; correct the issuer's clock and issue a new one")]
     FromFuture,
-    #[error("the {0} of this credential was revoked; `tidegate trust status` lists the revocations")]
+    #[error("the {0} of this credential was revoked; `tidegate trust status --product PRODUCT` lists the revocations")]
     Revoked(&'static str),
 }
 

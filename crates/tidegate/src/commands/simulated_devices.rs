@@ -86,6 +86,9 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
             if is_over {
                 if is_first_poll {
                     note(format!("{release} was {} before these devices started; they keep no state between runs", now.as_str()));
+                    if output == Output::Table {
+                        return Ok(()); // Their count would be taken for that of the rollout.
+                    }
                 }
                 break;
             }

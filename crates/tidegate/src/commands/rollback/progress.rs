@@ -122,7 +122,7 @@ impl Progress {
             keys.retain(|key| revoked.contains_key(*key));
             for key in keys.into_iter().take(NAMES_MAX) {
                 note(format!(
-                    "warning: {key} was revoked. Unless it has a new credential, remove it with `tidegate device forget`"
+                    "warning: {key} was revoked, and goes back only with a new credential. To stop waiting for it: tidegate device forget --product {product} KEY"
                 ));
             }
         }

@@ -247,7 +247,9 @@ async fn boards_in_the_same_state_share_their_advice_warnings_and_table() {
     assert_has(&site.run("pause app --cohort stable", 0).await.1, &[&format!("to interrupt it: tidegate pause {target}\n")]);
     assert_has(&site.run("promote app --cohort stable --to beta", 1).await.1, &["app-3.0.0:pi are stopped"]);
     assert_has(&site.run(&format!("pause {target}"), 0).await.1, &["paused 3 rollouts"]);
-    assert_has(&site.run("rollback app --cohort stable", 1).await.1, &[&format!("tidegate resume {target}\n")]);
+    let (_, notes) = site.run("rollback app --cohort stable", 1).await;
+    let (causes, remedies) = notes.split_once("error: ").and_then(|(_, error)| error.split_once("\n  ")).expect("it has both");
+    assert_eq!((causes.lines().count(), remedies.matches(&format!("tidegate resume {target}\n")).count()), (3, 1), "{notes}");
     assert!(!site.run("status", 0).await.0.contains("--version app-2.0.0:"), "each hint continues all boards");
 }
 
@@ -322,7 +324,10 @@ async fn a_rollback_counts_the_devices_of_all_boards_while_one_is_not_back() {
     wait::until("both devices are known", TIMEOUT, are_known).await;
     site.run("credential revoke --product app --device pi", 0).await;
     let (_, notes) = site.run("rollback app --for 3s", 5).await;
-    assert!(notes.contains("pi was revoked") && !notes.contains("gw was revoked"), "{notes}");
+    let revoked = "goes back only with a new credential: pi.";
+    assert!(notes.contains(revoked) && notes.matches("revoked").count() == 1, "{notes}");
+    assert_has(&site.run("status", 0).await.0, &["Likewise in stable:pi. 0 of 2 devices back, 2 pending.", revoked]);
+    assert_has(&site.run("rollout status app-2.0.0:pi", 0).await.0, &[revoked]);
     assert_has(&notes, &["app-2.0.0:gw: 0 of 1 device back", "app-2.0.0:pi: 0 of 1 device back", "continues for 2 of 2 boards"]);
 }
 

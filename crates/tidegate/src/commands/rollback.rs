@@ -4,6 +4,7 @@ mod printer;
 pub mod progress;
 pub mod review;
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt as _, stream};
@@ -61,7 +62,7 @@ async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut
         (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);
         match one(client, printer, board).await {
             Err(Failure::AwaitsReview(id, _)) => changes.push(id),
-            result => keep_refusal(printer, &mut outcome, result)?,
+            result => keep_refusal(&mut outcome, result)?,
         }
     }
     let waits = !arguments.no_wait && !arguments.dry_run && outcome.is_ok();
@@ -80,7 +81,7 @@ async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut
     boards.iter_mut().for_each(|board| board.no_wait = false);
     let results = stream::iter(&boards).map(|board| one(client, printer, board)).buffered(FOLLOWED_MAX).collect::<Vec<_>>().await;
     let (unfinished, others): (Vec<_>, Vec<_>) = results.into_iter().partition(|it| matches!(it, Err(Failure::TimedOut(_))));
-    others.into_iter().try_for_each(|result| keep_refusal(printer, &mut outcome, result))?;
+    others.into_iter().try_for_each(|result| keep_refusal(&mut outcome, result))?;
     outcome?;
     if unfinished.is_empty() {
         return Ok(());
@@ -89,17 +90,23 @@ async fn of_boards(client: &Client, printer: &Printer, arguments: &Rollback, mut
     Err(Failure::TimedOut(format!("the rollback continues for {count}; repeat the command to follow it")))
 }
 
-/// Makes the refusal of one board the `outcome`, after printing an earlier one. Other failures end the command.
-fn keep_refusal(printer: &Printer, outcome: &mut Outcome, result: Outcome) -> Outcome {
-    match result {
-        Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
-            if let Err(earlier) = std::mem::replace(outcome, Err(failure)) {
-                format!("error: {earlier}").lines().for_each(|line| printer.once(line));
-            }
-            Ok(())
-        }
-        result => result,
-    }
+/// Adds the refusal of one board to the `outcome`. Other failures end the command.
+fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
+    *outcome = match (&*outcome, result) {
+        (Ok(()), result @ Err(Failure::Refused(_) | Failure::AwaitsReview(..))) => result,
+        (Err(earlier), Err(Failure::Refused(message))) => Err(Failure::Refused(merged(earlier, &message))),
+        (Err(earlier), Err(Failure::AwaitsReview(id, message))) => Err(Failure::AwaitsReview(id, merged(earlier, &message))),
+        (_, result) => return result,
+    };
+    Ok(())
+}
+
+/// The causes of two failures, followed by their indented remedies. Each line appears once.
+fn merged(earlier: &Failure, later: &str) -> String {
+    let (earlier, mut seen) = (earlier.to_string(), BTreeSet::new());
+    let mut lines = Vec::from_iter(earlier.lines().chain(later.lines()).filter(|line| seen.insert(*line)));
+    lines.sort_by_key(|line| line.starts_with(' '));
+    lines.join("\n")
 }
 
 async fn one(client: &Client, printer: &Printer, arguments: &Rollback) -> Outcome {
@@ -258,8 +265,10 @@ async fn follow(
             }
             Ok(response) => match Progress::of(&response) {
                 Some(progress) => {
-                    if last.is_none() {
-                        progress.name_revoked(client, &request.product).await;
+                    if last.is_none()
+                        && let Some(revoked) = progress.revoked(client, &request.product).await
+                    {
+                        note(format!("warning: {revoked}"));
                     }
                     last.insert(progress).to_string()
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
 use tidegate_client::{Client, Consistency};
@@ -120,7 +121,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         map(row)
     };
     let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| shown_state(rollout));
-    let mut scans = 0..ROLLBACK_SCANS_MAX;
+    let mut scans_left = ROLLBACK_SCANS_MAX;
     for line in overview::lines(&catalog, releases(), |release| placement.own.get(&release.id).copied().unwrap_or(0), state) {
         let own =
             Vec::from_iter(line.releases.iter().filter_map(|release| Some((*release, *rollouts.get(release.id.as_str())?))));
@@ -141,11 +142,13 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         }
         for boards in alike.into_values() {
             let (release, mut rollout) = (boards[0].0, boards[0].1.clone());
-            if has_cause(&rollout, Cause::RollbackIncomplete) && scans.next().is_some() {
-                rollout.message.extend(rollback_progress(client, release).await.map(|progress| format!(" {progress}.")));
-            }
+            let boards = Vec::from_iter(boards.iter().map(|(release, _)| *release));
             if boards.len() > 1 {
-                add_boards(&mut rollout, &catalog, &Vec::from_iter(boards.iter().map(|(release, _)| *release)));
+                add_boards(&mut rollout, &catalog, &boards);
+            }
+            if has_cause(&rollout, Cause::RollbackIncomplete) && boards.len() <= scans_left {
+                scans_left -= boards.len();
+                rollout.message.extend(count_rollback(client, product, &boards).await);
             }
             report.attention.push(format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout)));
         }
@@ -165,6 +168,14 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
     report.attention.extend(freezes(&catalog));
     report.windows.extend(holds::windows(&catalog, time::now()));
     Ok(report)
+}
+
+/// How many devices of all `boards` are back, unless one of them cannot be counted.
+async fn count_rollback(client: &Client, product: &ProductId, boards: &[&Release]) -> Option<String> {
+    let each = join_all(boards.iter().map(|release| rollback_progress(client, release))).await;
+    let progress = each.into_iter().reduce(|sum, next| Some(sum?.plus(next?)))??;
+    let revoked = progress.revoked(client, product.as_str()).await.map(|revoked| format!(" {revoked}"));
+    Some(format!(" {progress}.{}", revoked.unwrap_or_default()))
 }
 
 /// Extends the advice for the first of several `boards` to the others.

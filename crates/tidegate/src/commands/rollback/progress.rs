@@ -14,6 +14,7 @@ use tidegate_model::withdrawal::DOWNGRADE_REFUSED;
 use tidegate_model::{CohortId, DeviceKey, ObjectKind, ProductId, Release, ReleaseId};
 use tidegate_planning::plural;
 
+use crate::commands::backup::abridged;
 use crate::commands::rollout::wait;
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
@@ -27,6 +28,22 @@ pub struct Progress(pub RollbackProgress);
 impl Progress {
     pub fn of(response: &RollbackResponse) -> Option<Self> {
         response.progress.clone().map(Self)
+    }
+
+    /// The devices of two boards together.
+    pub fn plus(mut self, Self(other): Self) -> Self {
+        self.0.is_partial |= other.is_partial;
+        for devices in other.devices {
+            match self.0.devices.iter_mut().find(|own| own.state == devices.state) {
+                Some(own) => {
+                    (own.count, own.retry_within_ms) =
+                        (own.count + devices.count, own.retry_within_ms.max(devices.retry_within_ms));
+                    own.reasons.extend(devices.reasons);
+                }
+                None => self.0.devices.push(devices),
+            }
+        }
+        self
     }
 
     /// Whether no device is expected to go back any more. With a deadline, delayed devices are, unless the rollback has failed anyway.
@@ -113,19 +130,19 @@ impl Progress {
         }
     }
 
-    /// Prints those that are not back and may be locked out.
-    pub async fn name_revoked(&self, client: &Client, product: &str) {
+    /// Names those that are not back and may be locked out, if there are any.
+    pub async fn revoked(&self, client: &Client, product: &str) -> Option<String> {
         let open = self.0.devices.iter().filter(|devices| Return::parse(&devices.state) != Some(Return::Back));
         let mut keys = Vec::from_iter(open.flat_map(|devices| devices.reasons.keys()));
-        if let Some(product) = ProductId::new(product).ok().filter(|_| !keys.is_empty()) {
-            let revoked = lookup::revoked_devices(client, &product).await;
-            keys.retain(|key| revoked.contains_key(*key));
-            for key in keys.into_iter().take(NAMES_MAX) {
-                note(format!(
-                    "warning: {key} was revoked, and goes back only with a new credential. To stop waiting for it: tidegate device forget --product {product} KEY"
-                ));
-            }
-        }
+        let product = ProductId::new(product).ok().filter(|_| !keys.is_empty())?;
+        let revoked = lookup::revoked_devices(client, &product).await;
+        keys.retain(|key| revoked.contains_key(*key));
+        (!keys.is_empty()).then(|| {
+            format!(
+                "A revoked device goes back only with a new credential: {}. To stop waiting, run `tidegate device forget --product {product} KEY`.",
+                abridged(&keys)
+            )
+        })
     }
 
     pub fn to_value(&self) -> Value {

@@ -68,6 +68,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         print_crashes(client, release, &status).await;
         if let Some((rollback, target)) = rollback.zip(rollout.revert_to.as_ref()) {
             print_line(format!("rollback: {rollback}"));
+            rollback.revoked(client, stored.body.product.as_str()).await.into_iter().for_each(print_line);
             rollback.name_devices(client, target.as_str(), tidegate_model::withdrawal::is_halted(rollout)).await;
         }
         if rollout.state == RolloutState::Active {

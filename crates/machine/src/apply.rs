@@ -151,6 +151,7 @@ fn stop_and_propose(state: &mut State, whole: &Edit, entry: &Entry, role: Role) 
     let changes = if first.is_some() { commit(state, stops).1 } else { Changes::default() };
     let rest = split::remainder(entry, &changes.0, interim);
     let (edit, result) = attempt(state, state.applied_index, &rest);
+    let result = result.and_then(|()| split::check_pauses(whole, &edit));
     let cause = result.err().unwrap_or_else(|| review::propose(state, &edit, &rest, role));
     let mut rejection = refusal(state, cause);
     if let Some(first) = first {

@@ -248,6 +248,16 @@ fn a_stop_stays_if_the_rest_cannot_be_proposed() {
 }
 
 #[test]
+fn a_release_that_a_batch_only_pauses_is_not_proposed_for_withdrawal() {
+    let mut team = rolling_out([transition(2, ADVANCE)]);
+    let supersede = transition(4, Verb::Publish { supersede: true, insert_unphased: false });
+    let rejection = team.apply("alice", Command::Batch(vec![supersede, transition(2, Verb::Pause)])).result.unwrap_err();
+    assert_eq!(rejection.code, Code::Conflict);
+    assert!(rejection.message.contains("would withdraw release r2"), "{}", rejection.message);
+    assert_eq!([2, 4].map(|number| rollout(&team, number).state), [RolloutState::Paused, RolloutState::Draft]);
+}
+
+#[test]
 fn an_older_cluster_version_keeps_its_rules() {
     let mut team = rolling_out([freeze(1)]);
     team.state = team.state.at_cluster_version(TRUST);

@@ -13,6 +13,7 @@ use crate::commands::{halt, roll_back};
 use crate::edit::{BumpRevision, Edit};
 use crate::impact::{stops, stops_being_target, widens, with_stopping_marks};
 use crate::limits::{AUDIT_NAMES_MAX, INTERIM_HOLDS_MAX};
+use crate::rejection::{Cause, Code};
 
 /// The reason of a rollout that is paused until its withdrawal is approved.
 pub(crate) const PAUSED_FOR_REVIEW: &str = "its withdrawal was proposed for review";
@@ -146,6 +147,19 @@ pub(crate) fn remainder(entry: &Entry, stops: &[CatalogChange], interim: Vec<Hol
         rest.command = Command::Batch([rest.command.parts(), &deletes].concat());
     }
     rest
+}
+
+/// Fails if the rest withdraws a release that the whole command only pauses. A pause runs ahead of the earlier parts of its batch,
+/// and `supersede` withdraws a paused release even if it admits everybody.
+pub(crate) fn check_pauses(whole: &Edit, rest: &Edit) -> Result<(), Cause> {
+    let is_in = |edit: &Edit, name, state| edit.stored::<Release>(name).is_some_and(|it| it.body.rollout.state == state);
+    match rest.touched().find(|name| is_in(whole, name, RolloutState::Paused) && is_in(rest, name, RolloutState::RolledBack)) {
+        Some(name) => Err(Cause::Trust(
+            Code::Conflict,
+            format!("the pause takes effect first, so the other changes would withdraw {name}; send them as a separate request"),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Describes the stops that take effect ahead of a review. The audit chain hashes this text.

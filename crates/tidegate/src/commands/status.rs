@@ -120,7 +120,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         row.extend((output == Output::Table).then(|| ("share", text(drawing::bar('█', devices, total, BAR_WIDTH)))));
         map(row)
     };
-    let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| shown_state(rollout));
+    let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |it| shown_state(&catalog, release, it));
     let mut scans_left = ROLLBACK_SCANS_MAX;
     for line in overview::lines(&catalog, releases(), |release| placement.own.get(&release.id).copied().unwrap_or(0), state) {
         let own =
@@ -215,9 +215,11 @@ async fn census(client: &Client, catalog: &Catalog, product: &ProductId, mut cou
     Ok(census)
 }
 
-/// The state, or the freeze or window that the rollout waits for.
-fn shown_state(rollout: &RolloutSummary) -> &str {
+/// The state, or the freeze or window that the rollout waits for. HELD appears only if it needs attention.
+fn shown_state<'r>(catalog: &Catalog, release: &Release, rollout: &'r RolloutSummary) -> &'r str {
     match (State::parse(&rollout.state), Cause::parse(&rollout.cause)) {
+        (Some(State::Held), _) if is_idle(catalog, release) => Cause::NoDevices.as_str(),
+        (Some(State::Held), _) if has_cause(rollout, Cause::Overtaken) => Cause::Overtaken.as_str(),
         (Some(State::Blocked), Some(Cause::Frozen)) => &rollout.cause,
         (Some(State::Running), Some(Cause::TargetsBlocked)) if has_cause(rollout, Cause::Window) => Cause::Window.as_str(),
         _ => &rollout.state,
@@ -231,6 +233,7 @@ fn needs_attention(release: &Release, rollout: &RolloutSummary, is_installed: bo
         // A freeze has a line of its own.
         _ if has(Cause::Frozen) && release.rollout.state != RolloutState::Paused => false,
         Some(State::Paused) => true,
+        Some(State::Held) => !has(Cause::Overtaken),
         // So has a window, and waiting for it is normal.
         Some(State::Running) if rollout.cause == Cause::TargetsBlocked.as_str() => {
             !has(Cause::Window) || has(Cause::DevicesHeld) || has(Cause::Pinned)

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use tidegate_client::admin::v1::{KnownDevice, VersionCount};
 use tidegate_client::{Client, Consistency, Error};
 use tidegate_model::{
-    Catalog, DeviceKey, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody, Timestamp,
+    Catalog, DeviceKey, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody, Timestamp, abridged,
 };
 use tidegate_planning::comparison::catalog_of;
 use tidegate_proto::storage::v1::DiscardedReports;
 
-use crate::exit::Outcome;
+use crate::exit::{Failure, Outcome};
+
+const BOARDS_NAMED_MAX: usize = 5;
 
 /// Reads an object that must exist.
 pub async fn get<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outcome<T> {
@@ -27,6 +29,23 @@ pub async fn revoked_devices(client: &Client, product: &ProductId) -> BTreeMap<S
 /// Reads a release that must exist.
 pub async fn release(client: &Client, id: &ReleaseId) -> Outcome<Release> {
     get(client, &ObjectRef::Release(id.clone())).await
+}
+
+/// Adds the releases of its boards to a refusal, if `id` is no release but their common prefix.
+pub async fn suggest_boards(client: &Client, id: &str, failure: Failure) -> Failure {
+    let (Failure::Refused(error), Ok(id)) = (&failure, ReleaseId::new(id)) else { return failure };
+    let Ok(None) = find::<Release>(client, &ObjectRef::Release(id.clone())).await else { return failure };
+    let all = list::<Release>(client, ObjectKind::Release, None).await.unwrap_or_default();
+    match board_hint(all.iter().map(|release| &release.id), id.as_str()) {
+        Some(hint) => Failure::Refused(format!("{error}\n  {hint}")),
+        None => failure,
+    }
+}
+
+/// Names the `releases` whose ID is `prefix` with a board, if any.
+pub fn board_hint<'r>(releases: impl Iterator<Item = &'r ReleaseId>, prefix: &str) -> Option<String> {
+    let boards = Vec::from_iter(releases.filter(|id| id.as_str().strip_prefix(prefix).is_some_and(|rest| rest.starts_with(':'))));
+    (!boards.is_empty()).then(|| format!("name the release of one board: {}", abridged(boards.iter(), BOARDS_NAMED_MAX)))
 }
 
 /// Reads an object and its revision, if it exists.

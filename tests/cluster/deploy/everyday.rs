@@ -308,6 +308,23 @@ async fn simulated_devices_have_the_board_of_their_release_and_other_boards_need
     site.run("device simulate --product app --devices 3 --on app-2.0.0:pi --ask-every 1s --until app-3.0.0:pi --for 2m", 0).await;
     let (rows, attention) = status(&site).await;
     assert!(rows.iter().any(|row| row.starts_with("stable:pi 3.0.0 COMPLETED")) && attention == 0, "{rows:?} {attention}");
+    wait::until("the other board shows that it has no devices", TIMEOUT, || async {
+        let (rows, attention) = status(&site).await;
+        (rows.contains(&"stable:gw 3.0.0 NO_DEVICES 0".to_owned()) && attention == 0).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_id_without_its_board_is_refused_with_those_of_the_boards() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    site.run(&format!("deploy {file},board=gw {file},board=pi --product app --no-wait --version 2.0.0"), 0).await;
+    for command in ["rollout outcomes", "rollout status", "rollout pause", "device simulate --product app --devices 1 --until"] {
+        let (_, stderr) = site.run(&format!("{command} app-2.0.0"), 1).await;
+        assert_has(&stderr, &["NOT_FOUND", "name the release of one board", "app-2.0.0:gw", "app-2.0.0:pi"]);
+        assert!(!site.run(&format!("{command} app-2.0"), 1).await.1.contains("board"));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -187,6 +187,25 @@ pub enum Rollout {
     },
 }
 
+impl Rollout {
+    /// The release that the command acts on.
+    pub fn release(&self) -> Option<&str> {
+        use Rollout::*;
+        match self {
+            List { .. } => None,
+            Ramp { release, .. } | Wait { release, .. } | Status { release } | Watch { release } => Some(release),
+            Outcomes { release, .. } | Replay { release, .. } => Some(release),
+            Publish { on, .. } | Pause { on, .. } | Resume { on, .. } | Withdraw { on, .. } | Undo { on, .. } => {
+                Some(&on.release)
+            }
+            Complete { on, .. } | Advance { on, .. } | Approve { on, .. } | Clear { on, .. } | Promote { on, .. } => {
+                Some(&on.release)
+            }
+            Disable(on) | Enable(on) | Discard(on) => Some(&on.release),
+        }
+    }
+}
+
 /// For transitions that a pipeline may repeat.
 #[derive(Debug, Args)]
 pub struct IfNeeded {

@@ -41,6 +41,13 @@ const REACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs a rollout command.
 pub async fn rollout(client: &Client, output: Output, command: &Rollout) -> Outcome {
+    match (dispatch(client, output, command).await, command.release()) {
+        (Err(failure), Some(release)) => Err(lookup::suggest_boards(client, release, failure).await),
+        (outcome, _) => outcome,
+    }
+}
+
+async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome {
     let (on, verb) = match command {
         Rollout::Status { release } => return status(client, output, &id(release)?).await,
         Rollout::Watch { release } => return watch(client, output, &id(release)?).await,

@@ -37,8 +37,11 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
         run: client.request_id().to_string(),
     };
     let deadline = Instant::now() + time("--for", &arguments.duration)?;
-    if let Some(release) = &until {
-        rollout_state(client, release).await?; // A typo must not leave devices behind.
+    // A typo must not leave devices behind.
+    if let Some(release) = &until
+        && let Err(failure) = rollout_state(client, release).await
+    {
+        return Err(lookup::suggest_boards(client, release.as_str(), failure).await);
     }
     let mut devices = devices(client, &behaviour, arguments).await?;
     if let Some(on) = &arguments.on {
@@ -52,10 +55,8 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
                 }
             }
             None => {
-                let of_board = catalog.releases().keys().find(|id| id.as_str().starts_with(&format!("{on}:")));
-                let advice = of_board.map_or(format!("see `tidegate get release --product {product}`"), |id| {
-                    format!("name one board, such as {id}")
-                });
+                let advice = lookup::board_hint(catalog.releases().keys(), on)
+                    .unwrap_or_else(|| format!("see `tidegate get release --product {product}`"));
                 note(format!("warning: product {product} has no release {on}; {advice}"))
             }
         }

@@ -259,11 +259,8 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         notices.extend((!is_current).then(|| {
             format!("below cluster version {EXPOSURE_RULES}, a freeze blocks the rollback, and failures do not halt it")
         }));
-    } else if way_back == Err(Refusal::NoTarget)
-        && catalog.releases().values().all(|it| it.body.next.as_ref() != Some(&release.id))
-    {
-        let version = version_of(catalog, release).map_or("", |version| version.as_str());
-        let command = crate::promotion::rollback_target_command(catalog, &release.product, &release.cohort, version);
+    } else if way_back == Err(Refusal::NoTarget) {
+        let command = add_target_command(catalog, release);
         notices.extend(
             command.map(|command| format!("this cohort has no earlier version; add one, and repeat the rollback: {command}")),
         );
@@ -275,6 +272,14 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         notices.push(format!("to offer the target again: tidegate resume {}", cohorts::flags(catalog, target)));
     }
     Plan { command, way_back, notices }
+}
+
+/// The command that adds a rollback target, if `release` is the first of its cohort and has none.
+pub fn add_target_command(catalog: &Catalog, release: &Release) -> Option<String> {
+    let is_first = catalog.releases().values().all(|it| it.body.next.as_ref() != Some(&release.id));
+    (is_first && rollback::plan(catalog, release, Target::Default, false) == Err(Refusal::NoTarget)).then_some(())?;
+    let version = version_of(catalog, release).map_or("", |version| version.as_str());
+    crate::promotion::rollback_target_command(catalog, &release.product, &release.cohort, version)
 }
 
 fn is_completed_elsewhere(catalog: &Catalog, release: &Release) -> bool {

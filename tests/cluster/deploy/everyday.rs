@@ -266,9 +266,11 @@ async fn the_first_release_of_a_cohort_gets_a_rollback_target_from_its_hint() {
         let hint = "promote app --cohort stable --version 2.0.0 --to beta --insert-unphased";
         assert_has(&site.run(&format!("{deploy} --version 3.0.0 --cohort beta"), 0).await.1, &[hint]);
         assert_has(&site.run("rollback app --cohort beta", 1).await.1, &[&format!("{hint}\n  what to do: ")]);
+        assert_has(&site.run("status", 0).await.0, &[hint]);
         for command in [hint, hint] {
             site.run(command, 0).await;
         }
+        assert!(!site.run("status", 0).await.0.contains(hint));
         assert_has(&site.run("rollback app --cohort beta", 0).await.0, &["app-beta-2.0.0"]);
     }
 }
@@ -313,6 +315,8 @@ async fn simulated_devices_have_the_board_of_their_release_and_other_boards_need
         (rows.contains(&"stable:gw 3.0.0 NO_DEVICES 0".to_owned()) && attention == 0).then_some(())
     })
     .await;
+    let findings = site.cluster.try_run(&["-o", "json", "doctor"]).await.1;
+    assert!(!findings.is_empty() && !findings.contains("NO_DEVICES"), "{findings}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,6 @@
 //! `doctor`: probes every node and optionally the local machine, and prints the findings.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -12,12 +13,13 @@ use tidegate_controller::status::Cause;
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
 use tidegate_model::ReleaseId;
-use tidegate_model::{Hold, ObjectKind, StoredBody as _, Timestamp, TokenTerms};
+use tidegate_model::{Hold, ObjectKind, ProductId, StoredBody as _, Timestamp, TokenTerms};
 use tidegate_planning::diagnosis::{
     Finding, NodeProbe, START_NODES, Severity, of_clone, of_cluster, of_context, of_discards, of_expiries, of_freeze, of_held,
     of_quota, of_reboot_groups, of_storage, of_task, of_trust,
 };
 use tidegate_planning::plural;
+use tidegate_planning::rollback::boards::is_idle;
 use tidegate_planning::status::has_cause;
 use tidegate_platform::{Platform, access};
 use tokio::net::TcpStream;
@@ -185,7 +187,21 @@ async fn freezes(client: &Client) -> Vec<Finding> {
 async fn held_rollouts(client: &Client) -> Vec<Finding> {
     let rollouts = super::rollout::fetch::many(client, None, false, Consistency::Local).await.unwrap_or_default();
     let stuck = futures_util::future::join_all(rollouts.iter().map(|rollout| stuck_rollback(client, rollout))).await;
-    rollouts.iter().filter_map(of_held).chain(stuck.into_iter().flatten()).collect()
+    let idle = timeout(CONNECT_TIMEOUT, idle_boards(client, &rollouts)).await.unwrap_or_default();
+    let relevant = rollouts.iter().filter(|rollout| !idle.contains(&rollout.release));
+    relevant.filter_map(of_held).chain(stuck.into_iter().flatten()).collect()
+}
+
+/// The releases that need no attention although their board has no devices.
+async fn idle_boards(client: &Client, rollouts: &[RolloutSummary]) -> BTreeSet<String> {
+    let held = rollouts.iter().filter(|rollout| has_cause(rollout, Cause::NoDevices));
+    let mut idle = BTreeSet::new();
+    for product in BTreeSet::from_iter(held.filter_map(|rollout| ProductId::new(&rollout.product).ok())) {
+        let Ok(catalog) = super::which::catalog(client, &product).await else { continue };
+        let releases = catalog.releases().values().map(|stored| &stored.body);
+        idle.extend(releases.filter(|release| is_idle(&catalog, release)).map(|release| release.id.to_string()));
+    }
+    idle
 }
 
 /// Warns about a rollback with devices that are not expected to go back by themselves.

@@ -14,6 +14,7 @@ use tidegate_model::{
     version_of,
 };
 use tidegate_planning::overview::{self, Placement};
+use tidegate_planning::rollback::add_target_command;
 use tidegate_planning::rollback::boards::{is_idle, of_version};
 use tidegate_planning::status::has_cause;
 use tidegate_planning::{diagnosis, holds, plural};
@@ -149,6 +150,10 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
             if has_cause(&rollout, Cause::RollbackIncomplete) && boards.len() <= scans_left {
                 scans_left -= boards.len();
                 rollout.message.extend(count_rollback(client, product, &boards).await);
+            }
+            if release.rollout.state == RolloutState::Paused {
+                let command = add_target_command(&catalog, release);
+                rollout.message.extend(command.map(|command| format!(" To add an earlier version: `{command}`.")));
             }
             report.attention.push(format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout)));
         }

@@ -68,7 +68,7 @@ pub async fn wait(client: &Client, product: &str, boards: &[BoardRelease], timeo
             return match (&failed[..], states.contains_key(&Progress::Finished)) {
                 ([], true) => Ok(()),
                 ([], false) => Err(Failure::TimedOut(format!(
-                    "no board has a known device; the rollouts start when devices check; {advice}"
+                    "no board has a known device; the rollouts start when devices check, and a hawkBit client counts from its second poll; {advice}"
                 ))),
                 _ => Err(Failure::Refused(format!("these rollouts are stopped or held: {}; {advice}", abridged(&failed)))),
             };

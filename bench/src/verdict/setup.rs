@@ -63,7 +63,7 @@ pub async fn load(cluster: &Cluster, devices: &[Client], sites: Sites) -> anyhow
 
     for part in numbers.chunks(SITES_PER_WRITE) {
         let commands = part.iter().map(|&site| publish(site)).collect::<anyhow::Result<Vec<_>>>()?;
-        admin.submit(&commands, &admin.request_id(), Run::Commit).await.context("cannot publish the rollouts")?;
+        admin.batch(&commands, &admin.request_id(), Run::Commit).await.context("cannot publish the rollouts")?;
     }
     progress(format!("published {} rollouts", sites.count));
     let rosters = wait_for_rosters(&admin, sites).await?;

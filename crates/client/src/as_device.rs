@@ -15,12 +15,6 @@ impl Client {
         self.call(Kind::Read, check, rpc!(DeviceServiceClient::check)).await
     }
 
-    /// The former name of [`check_as_device`](Self::check_as_device).
-    #[doc(hidden)]
-    pub async fn ask_as_device(&self, check: &device::CheckRequest) -> Result<device::CheckResponse, Error> {
-        self.check_as_device(check).await
-    }
-
     /// Reports install events, as a device does. Events are deduplicated by id, so retries are safe.
     ///
     /// # Errors

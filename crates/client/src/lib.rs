@@ -57,7 +57,4 @@ pub use snapshot::LocalSnapshot;
 pub use tidegate_eligibility as eligibility;
 pub use tidegate_proto::{admin, device, edge, storage};
 pub use watch::{Changes, Filter, Watch, WatchError, WatchPosition};
-// The name in the first release.
-#[doc(hidden)]
-pub use watch::WatchPosition as Place;
 pub use write::{Effect, Moved, ObjectOutcome, Run, Warning, Written};

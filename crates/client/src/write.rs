@@ -92,17 +92,6 @@ impl Client {
     /// # Errors
     /// As for [`apply`](Self::apply).
     pub async fn batch(&self, commands: &[Command], request_id: &RequestId, run: Run) -> Result<Written, Error> {
-        self.submit(commands, request_id, run).await
-    }
-
-    /// Like [`batch`](Self::batch), for any command type that converts to the API's message.
-    ///
-    /// # Errors
-    /// As for [`apply`](Self::apply).
-    pub async fn submit<C>(&self, commands: &[C], request_id: &RequestId, run: Run) -> Result<Written, Error>
-    where
-        types::Command: for<'a> From<&'a C>,
-    {
         let message = admin::BatchRequest {
             commands: commands.iter().map(types::Command::from).collect(),
             request_id: request_id.to_string(),

@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calls;
-mod compat;
 mod snapshot;
 mod support;
 mod watch;

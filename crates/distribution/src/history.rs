@@ -6,8 +6,9 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use tidegate_eligibility::Stamp;
 use tidegate_model::{
-    Bundle, BundleId, BundleState, Catalog, CatalogChange, CohortId, Created, Hold, HoldId, HoldKind, HoldScope, InstallMode,
-    Object, Place, Principal, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Stored, Timestamp, Urgency,
+    Bundle, BundleId, BundleState, Catalog, CatalogChange, CohortId, Created, GraphPlacement, Hold, HoldId, HoldKind, HoldScope,
+    InstallMode, Object, Principal, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Stored, Timestamp,
+    Urgency,
 };
 
 use crate::batch::Batch;
@@ -76,7 +77,7 @@ pub(crate) fn release(id: &str, of_bundle: &str, state: RolloutState) -> Object 
         published_at: None,
         notes: String::new(),
         consents: BTreeSet::new(),
-        place: Place::Latest,
+        place: GraphPlacement::Latest,
         linked: true,
         next: None,
         rollout,

@@ -59,7 +59,6 @@ pub fn platform_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Plat
 }
 
 /// The same for all that selects its files.
-#[doc(hidden)]
 pub fn hardware_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Hardware<impl Fn(&str) -> Option<&'a str>> {
     let record = || snapshot.view(request.product)?.0.devices.get(request.device?);
     Facts { request, device: record(), key: None, cohort: None }.hardware()
@@ -97,7 +96,6 @@ pub fn decide_unmonitored<'s>(snapshot: &'s Snapshot, request: &Request<'_>, que
 }
 
 /// As [`decide_query`], under these premises.
-#[doc(hidden)]
 #[must_use]
 pub fn decide_under<'s>(
     snapshot: &'s Snapshot,

@@ -37,12 +37,6 @@ fn step(entry: &Entry<'_>) -> String {
 }
 
 impl Reason {
-    /// The former name of [`remedy`](Self::remedy).
-    #[doc(hidden)]
-    pub const fn way_out(self) -> Option<&'static str> {
-        self.remedy()
-    }
-
     /// What would unblock the device; `None` if it is not blocked.
     #[must_use]
     pub const fn remedy(self) -> Option<&'static str> {

@@ -56,11 +56,7 @@ pub use snapshot::{Snapshot, Stamp};
 pub use trace::{Entry, Field, PositionedBy, TraceSink};
 pub use version::is_newer;
 pub use window::{window_error, window_is_readable};
-#[doc(hidden)]
 pub use {
     compiled::deadline, decide::decide_under, decide::hardware_of, decide::next_check::check_in_window, premises::Premises,
     window::window_open_from,
 };
-// Its former name.
-#[doc(hidden)]
-pub use window::window_error as window_fault;

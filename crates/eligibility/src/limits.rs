@@ -24,9 +24,6 @@ pub const SELECTORS_UNINDEXED_MAX: usize = 256;
 /// Most chains that one path can run through. Each change of chain at least doubles the number of releases behind, so
 /// that more would need more releases than there can be.
 pub const CHAINS_MAX: usize = 64;
-// The name in the first release.
-#[doc(hidden)]
-pub const LANES_MAX: usize = CHAINS_MAX;
 /// The check interval of products that set none.
 pub const POLL_INTERVAL_DEFAULT: Span = Span::from_secs(300);
 /// How far around an instant the opening of a window is sought, in days: eight years and a day, the longest that a

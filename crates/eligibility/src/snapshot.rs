@@ -96,14 +96,12 @@ impl Snapshot {
     }
 
     /// The notes of a target's release.
-    #[doc(hidden)]
     #[must_use]
     pub fn notes(&self, target: &Target<'_>) -> Option<&str> {
         Some(&self.view(target.bundle.product.as_str())?.0.releases.get(target.release?.as_str())?.release().notes)
     }
 
     /// From when a bundle installs without asking the user.
-    #[doc(hidden)]
     #[must_use]
     pub fn deadline(&self, bundle: &Bundle) -> Option<Timestamp> {
         self.view(bundle.product.as_str())?.0.bundles.get(bundle.id.as_str())?.deadline

@@ -1,8 +1,8 @@
 //! The permissions below cluster version 8, which go by the name of a command. They are frozen, so that old logs replay unchanged.
 
 use tidegate_model::{
-    Bundle, BundleState, Command, Object, ObjectRef, ProductChange, Release, Role, RolloutState, TokenChange, TrustChange,
-    released,
+    Bundle, BundleState, Command, Object, ObjectRef, ProductChange, Release, Role, RolloutState, StepAction, TokenChange,
+    TrustChange, Verb,
 };
 
 use crate::edit::Edit;
@@ -100,8 +100,10 @@ pub(crate) fn role_needed(command: &Command) -> Role {
 /// Whether the command may use the request table's reserve.
 pub(crate) fn is_stop(command: &Command) -> bool {
     match command {
-        Command::Transition(transition) => released::Command::Transition(transition.clone()).only_stops(),
-        Command::ControllerStep(step) => released::Command::ControllerStep(step.clone()).only_stops(),
+        Command::Transition(transition) => {
+            matches!(transition.verb, Verb::Pause | Verb::Withdraw { .. } | Verb::Disable | Verb::Discard)
+        }
+        Command::ControllerStep(step) => matches!(step.step, StepAction::Fail { .. }),
         _ => false, // A batch may hold anything.
     }
 }

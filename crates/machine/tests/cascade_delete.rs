@@ -106,8 +106,9 @@ fn the_deletion_needs_an_admin_the_current_revision_and_an_entry_of_its_own() {
     check_refused(&mut state, cascade(Some(2)), Code::Conflict, "expected 2");
     check_refused(&mut state, Command::Batch(vec![cascade(None), world::beginning()]), Code::InvalidObject, "no other command");
     let cascade_delete = Some(CascadeDelete { product: os(), expected_version: None });
-    let mixed = tidegate_model::released::SettingsChange { cascade_delete, history_versions_max: Some(5), ..Default::default() };
-    check_refused(&mut state, mixed.into(), Code::InvalidObject, "other settings");
+    let settings = tidegate_model::SettingsChange { history_versions_max: Some(5), ..Default::default() };
+    let mixed = tidegate_model::AmbiguousChange { settings, cascade_delete, trust: None };
+    check_refused(&mut state, Command::Ambiguous(Box::new(mixed)), Code::InvalidObject, "other settings");
 }
 
 #[test]

@@ -9,10 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::attributes::Attributes;
 use crate::digest::Digest;
 
-// The path in the first release.
-#[doc(hidden)]
-pub use crate::catalog::roots_hash;
-
 /// Encodes struct fields in the given order. Omitting one is a compile error.
 macro_rules! encode_fields {
     ($($name:ident { $($field:ident),* $(,)? })*) => {$(
@@ -57,9 +53,8 @@ mod values;
 /// Version of this encoding.
 pub const SCHEMA: u32 = 1;
 
-/// Something with a canonical encoding. It is public only for `tidegate-core`.
-#[doc(hidden)]
-pub trait Canonical {
+/// Something with a canonical encoding.
+pub(crate) trait Canonical {
     fn encode(&self, out: &mut Vec<u8>);
 }
 

@@ -2,21 +2,11 @@
 //!
 //! The proposer puts time and randomness into the [`Entry`], so applying it is deterministic. `tidegate-machine` decides whether
 //! a command is legal.
-//!
-//! [`Command`], [`SettingsChange`] and [`Entry`] are frozen for released programs. The server uses those of `tidegate-core`.
 
-use crate::controller_step::{ControllerStep, StepAction};
-use crate::digest::Digest;
-use crate::fleet_limits::FleetLimitsChange;
-use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ProductId, ReleaseId, RequestId};
-use crate::position::{Ppm, Salt};
-use crate::time::Timestamp;
-
-pub use crate::role::Role;
-use crate::trust::TrustChange;
-// The path in the first release.
-#[doc(hidden)]
-pub use crate::{AttestationSpec, HoldSpec, OverrideSpec, ReleaseSpec, Spec};
+use crate::{
+    CohortId, ControllerStep, DeviceKey, Digest, FleetLimitsChange, ObjectRef, Ppm, Principal, ProductId, PruneReleases,
+    ReleaseId, RequestId, RetentionChange, Role, Rollback, RollbackSettingsChange, Salt, Spec, Timestamp, TrustChange,
+};
 
 /// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +57,20 @@ pub enum Command {
     Token(TokenChange),
     /// An automatic rollout step; only the controller may propose it.
     ControllerStep(ControllerStep),
+    /// Changes a token's terms, a login rule, a guard or a proposal. It cannot be part of a batch.
+    Trust(Box<TrustChange>),
+    /// Removes a product with all of its objects. It must be the only command of its batch.
+    CascadeDelete(CascadeDelete),
+    /// Withdraws a release, and sends its devices back.
+    Rollback(Rollback),
+    /// Changes how a product is rolled back.
+    RollbackSettings(RollbackSettingsChange),
+    /// Deletes published releases that nothing needs.
+    PruneReleases(PruneReleases),
+    /// Changes which releases of a product are deleted automatically.
+    Retention(RetentionChange),
+    /// Always rejected, but stored logs can contain it.
+    Ambiguous(Box<AmbiguousChange>),
 }
 
 impl Command {
@@ -79,27 +83,19 @@ impl Command {
     /// The trust change, if the command is one.
     #[must_use]
     pub fn as_trust(&self) -> Option<&TrustChange> {
-        if let Self::Settings(change) = self { change.trust.as_deref() } else { None }
+        if let Self::Trust(change) = self { Some(change) } else { None }
     }
+}
 
-    /// The cascading deletion, if the command is that and nothing else.
-    #[must_use]
-    pub fn as_cascade_delete(&self) -> Option<&CascadeDelete> {
-        let Self::Settings(change) = self else { return None };
-        change.cascade_delete.as_ref().filter(|delete| *self == Self::from((*delete).clone()))
+impl From<TrustChange> for Command {
+    fn from(change: TrustChange) -> Self {
+        Self::Trust(Box::new(change))
     }
+}
 
-    /// True for the verbs that stop a rollout, whatever their options. A cluster judges a command by its effect instead.
-    #[must_use]
-    pub fn only_stops(&self) -> bool {
-        match self {
-            Self::Transition(transition) => {
-                matches!(transition.verb, Verb::Pause | Verb::Withdraw { .. } | Verb::Disable | Verb::Discard)
-            }
-            Self::ControllerStep(command) => matches!(command.step, StepAction::Fail { .. }),
-            // A batch may hold anything.
-            Self::Apply(_) | Self::Delete(_) | Self::Batch(_) | Self::Settings(_) | Self::Token(_) => false,
-        }
+impl From<CascadeDelete> for Command {
+    fn from(delete: CascadeDelete) -> Self {
+        Self::CascadeDelete(delete)
     }
 }
 
@@ -204,26 +200,13 @@ pub struct Delete {
     pub expected_version: Option<u64>,
 }
 
-/// Removes a product with all of its objects and its fleet limits. Convert it into a [`Command`], which must be the only one of
-/// its batch. It needs cluster version 6 and the admin role.
+/// Removes a product with all of its objects and its fleet limits. It needs the admin role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CascadeDelete {
     /// The product to delete.
     pub product: ProductId,
     /// Compare-and-set on the product; absent is unconditional.
     pub expected_version: Option<u64>,
-}
-
-impl From<TrustChange> for Command {
-    fn from(change: TrustChange) -> Self {
-        Self::Settings(SettingsChange { trust: Some(Box::new(change)), ..SettingsChange::default() })
-    }
-}
-
-impl From<CascadeDelete> for Command {
-    fn from(delete: CascadeDelete) -> Self {
-        Self::Settings(SettingsChange { cascade_delete: Some(delete), ..SettingsChange::default() })
-    }
 }
 
 /// An update of cluster-wide settings. Absent fields are unchanged.
@@ -237,13 +220,19 @@ pub struct SettingsChange {
     pub audit_records_max: Option<u64>,
     /// Feature level: the newest kind of command that may be proposed.
     pub cluster_version: Option<u32>,
-    /// Quota and retention of fleet state. Nodes that do not support cluster version 6 ignore it.
+    /// Quota and retention of fleet state.
     pub fleet_limits: Option<FleetLimitsChange>,
-    /// Excludes the other fields. It is here because a new variant of [`Command`] or field of [`Delete`] would break released
-    /// programs.
+}
+
+/// A message that combines settings with a trust change or a cascading deletion, which exclude each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AmbiguousChange {
+    /// The settings in it.
+    pub settings: SettingsChange,
+    /// The deletion in it.
     pub cascade_delete: Option<CascadeDelete>,
-    /// Excludes the other fields, and is here for the same reason.
-    pub trust: Option<Box<TrustChange>>,
+    /// The trust change in it.
+    pub trust: Option<TrustChange>,
 }
 
 /// Creates, replaces or revokes an API token. Only its hash is stored.

@@ -20,7 +20,6 @@ named_enum! {
     }
 }
 
-#[doc(hidden)]
 impl Product {
     /// Whether the feature is on.
     #[must_use]

@@ -1,6 +1,5 @@
 //! Gates: the conditions for passing or failing a stage.
 
-#[doc(hidden)]
 pub mod field;
 mod metric;
 mod query;

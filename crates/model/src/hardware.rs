@@ -161,7 +161,6 @@ pub fn has_several_boards(files: &[Artifact]) -> bool {
     named.next().is_some_and(|first| named.any(|other| !other.boards().eq(first.boards())))
 }
 
-#[doc(hidden)]
 impl Artifact {
     /// The boards that it is for; none if it is for all.
     pub fn boards(&self) -> impl Iterator<Item = &str> {

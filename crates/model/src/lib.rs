@@ -3,24 +3,22 @@
 //! The crate has no serialization, clocks or tasks: time is a [`Timestamp`], randomness a [`Salt`]. Start with [`Catalog`], which
 //! holds every [`Object`] that decisions depend on. Terms are defined in `docs/reference/glossary.md`.
 
+mod abridge;
 pub mod attestation;
 pub mod attributes;
-#[doc(hidden)]
 pub mod board;
 pub mod bundle;
+pub mod cadence;
 pub mod canonical;
 pub mod catalog;
 pub mod cohort;
 pub mod command;
-mod compat;
 pub mod continuous;
 pub mod controller_step;
 pub mod default_policy;
 pub mod device;
 mod device_record;
 pub mod digest;
-// For the server; not part of the stable API.
-#[doc(hidden)]
 pub mod environment;
 pub mod evidence;
 pub mod exclusion;
@@ -28,20 +26,21 @@ pub mod exposure;
 mod feature;
 pub mod fleet_limits;
 pub mod gate;
-#[doc(hidden)]
 pub mod hardware;
 mod held;
 pub mod hold;
+pub mod identity;
 pub mod ids;
 pub mod invalid;
+mod joining;
 pub mod kind;
 pub mod limits;
+pub mod metrics;
 pub mod missing_files;
 mod named_enum;
 pub mod object;
 pub mod operation;
 pub mod overrides;
-#[doc(hidden)]
 pub mod pacing;
 pub mod pairs;
 pub mod platform;
@@ -53,28 +52,32 @@ mod proposal;
 pub mod protocol;
 pub mod release;
 pub mod requirement;
+mod resolve;
+mod retention;
 mod role;
+mod rollback;
 pub mod rollout;
+pub mod roster;
 pub mod selector;
 pub mod share;
 pub mod time;
 mod trust;
 pub mod update_slots;
-#[doc(hidden)]
 pub mod updater;
 pub mod validate;
 pub mod version;
-#[doc(hidden)]
 pub mod waitlist;
-#[doc(hidden)]
 pub mod withdrawal;
 
+pub use abridge::{abridged, abridged_with_comma};
 pub use attestation::{Attestation, AttestationSpec};
 pub use attributes::Attributes;
 pub use bundle::{Artifact, Bundle, BundleState, Digests, PAYLOADS, Provides, Signature};
 pub use catalog::{Catalog, CatalogChange, DeviceRecords};
 pub use cohort::Cohort;
-pub use command::{CascadeDelete, Command, Delete, Document, Entry, Seed, SettingsChange, TokenChange, Transition, Verb};
+pub use command::{
+    AmbiguousChange, CascadeDelete, Command, Delete, Document, Entry, Seed, SettingsChange, TokenChange, Transition, Verb,
+};
 pub use controller_step::{ControllerStep, LATE_TROUBLE, Lack, StepAction, memory_id};
 pub use default_policy::DefaultPolicy;
 pub use device::{Device, DeviceState};
@@ -83,6 +86,7 @@ pub use digest::Digest;
 pub use evidence::{Evidence, Outcomes};
 pub use exclusion::{Exclusion, ExclusionScope};
 pub use exposure::{Basis, Exposure, Proven, Ramp, RampStep};
+pub use feature::Feature;
 pub use fleet_limits::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Retention};
 pub use gate::{Gate, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest, Threshold};
 pub use held::{Held, HeldCause};
@@ -92,6 +96,7 @@ pub use ids::{
     ProductId, ReleaseId, RequestId,
 };
 pub use invalid::Invalid;
+pub use joining::JoinRole;
 pub use kind::{ObjectBody, ObjectSpec};
 pub use object::{Created, Object, Spec, Stored, StoredBody};
 pub use operation::{Operation, OperationStatus};
@@ -103,7 +108,10 @@ pub use proposal::{Proposal, ProposalState};
 pub use protocol::Protocol;
 pub use release::{GraphPlacement, InstallMode, Release, ReleaseSpec, Urgency};
 pub use requirement::{Framework, Requirement};
+pub use resolve::{full_files, is_recalled, policy_of, stage_of, version_of};
+pub use retention::{PruneReleases, RetentionChange, RetentionRule};
 pub use role::Role;
+pub use rollback::{Rollback, RollbackSettings, RollbackSettingsChange};
 pub use rollout::{Cell, CellState, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
 pub use selector::{DeviceFacts, Selector};
 pub use time::{Span, Timestamp};
@@ -111,14 +119,5 @@ pub use trust::{
     Enrolment, IdentityMode, Login, LoginRule, MetadataUpdate, OnlineMetadata, Owner, Permit, ProductChange, ProductTrust,
     PublicKey, Repository, SignedTargets, TokenGrant, TokenTerms, TrustChange, TrustTable, target_id,
 };
-pub use version::{DottedVersion, Version, VersionRequirement, VersionScheme, VersionText};
-#[doc(hidden)]
-pub use {feature::Feature, updater::Updater, version::Scheme};
-
-// Names in the first release.
-#[doc(hidden)]
-pub use {release::Place, steer::Steer, steer::SteerStep};
-#[doc(hidden)]
-pub mod steer {
-    pub use crate::controller_step::{ControllerStep as Steer, Lack, StepAction as SteerStep, memory_id};
-}
+pub use updater::Updater;
+pub use version::{DottedVersion, Scheme, Version, VersionRequirement, VersionScheme, VersionText};

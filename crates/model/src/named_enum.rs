@@ -1,7 +1,6 @@
 //! Enums whose variants have stable names.
 
 /// Defines a fieldless enum with a name for each variant, and derives `ALL`, `NAMES`, `as_str` and `parse` from that one list.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! named_enum {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {

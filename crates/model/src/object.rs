@@ -10,6 +10,7 @@ use crate::device::Device;
 use crate::exclusion::Exclusion;
 use crate::hold::{Hold, HoldSpec};
 use crate::ids::Principal;
+use crate::ids::{ObjectKind, ObjectRef};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec as _};
 use crate::overrides::{Override, OverrideSpec};
@@ -17,10 +18,6 @@ use crate::policy::Policy;
 use crate::product::Product;
 use crate::release::{Release, ReleaseSpec};
 use crate::version::VersionScheme;
-
-// The path in the first release.
-#[doc(hidden)]
-pub use crate::ids::{ObjectKind, ObjectRef};
 
 /// An object's position in creation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

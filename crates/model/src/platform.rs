@@ -169,7 +169,6 @@ impl Artifact {
     }
 
     /// All of them.
-    #[doc(hidden)]
     pub fn parameters(&self) -> impl Iterator<Item = (&str, &str)> {
         let pairs = self.platform.as_deref().unwrap_or_default().split(';').skip(1);
         pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).map(|(name, value)| (name.trim(), value.trim()))

@@ -2,6 +2,7 @@
 
 use crate::canonical::{encode_fields, encode_variants};
 use crate::exposure::{Basis, Exposure, Ramp};
+use crate::gate::Gate;
 use crate::ids::{ObjectRef, Principal, ReleaseId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -11,10 +12,6 @@ use crate::position::Ppm;
 use crate::selector::Selector;
 use crate::time::{Span, Timestamp};
 use crate::validate::FieldErrors;
-
-// The path in the first release.
-#[doc(hidden)]
-pub use crate::gate::Gate;
 
 /// How a release is rolled out.
 #[derive(Clone, Debug, PartialEq, Eq)]

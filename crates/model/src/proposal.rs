@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Command, ObjectRef, Principal, ProductId, Role, Timestamp, TokenTerms, named_enum};
+use crate::{Command, ObjectRef, Permit, Principal, ProductId, Role, Timestamp, TokenTerms, TrustChange, named_enum};
 
 /// A command that was held back for review.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +56,12 @@ impl Proposal {
     #[must_use]
     pub fn state_at(&self, now: Timestamp) -> ProposalState {
         if self.state == ProposalState::Open && self.expires_at <= now { ProposalState::Lapsed } else { self.state }
+    }
+
+    /// The operation that it permits, if its approval executes nothing.
+    #[must_use]
+    pub fn permit(&self) -> Option<&Permit> {
+        if let TrustChange::Permit(permit) = self.command.as_ref()?.as_trust()? { Some(permit) } else { None }
     }
 
     /// Whether a token's scope has everything that it changes.

@@ -13,10 +13,6 @@ use crate::time::Timestamp;
 use crate::validate::FieldErrors;
 use crate::version::{VersionScheme, VersionText};
 
-// The path in the first release.
-#[doc(hidden)]
-pub use GraphPlacement as Place;
-
 /// A release and its rollout, which share one revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
@@ -202,7 +198,6 @@ impl ReleaseSpec {
     }
 
     /// Its own version, and those that its urgency and install mode compare with.
-    #[doc(hidden)]
     pub fn versions(&self) -> impl Iterator<Item = &VersionText> {
         let critical = if let Urgency::CriticalBelow(version) = &self.urgency { Some(version) } else { None };
         let (bound, listed) = match &self.install_mode {

@@ -87,7 +87,6 @@ impl Updater {
     }
 }
 
-#[doc(hidden)]
 impl Product {
     /// Whether the updater is enabled.
     #[must_use]

@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 pub use lenient::bare;
 pub use requirement::{Comparator, VersionRequirement};
-#[doc(hidden)]
 pub use scheme::Scheme;
 
 use crate::invalid::Invalid;

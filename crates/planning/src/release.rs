@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use tidegate_model::{
-    Artifact, Bundle, BundleId, Cohort, CohortId, Command, DefaultPolicy, Document, Invalid, Product, ProductId, Protocol,
-    ReleaseId, ReleaseSpec, Scheme, Spec, Version, VersionScheme, VersionText, board,
+    Artifact, Bundle, BundleId, Cohort, CohortId, Command, DefaultPolicy, Document, Invalid, ObjectSpec as _, Product, ProductId,
+    Protocol, ReleaseId, ReleaseSpec, Scheme, Spec, Version, VersionScheme, VersionText, board,
 };
 
 /// The default cohort of a new product.

@@ -12,7 +12,6 @@ mod fleet_limits;
 mod message;
 mod object;
 mod oneof;
-mod released;
 mod rollout;
 mod selector;
 mod status;

@@ -11,7 +11,6 @@ mod error;
 mod event_kind;
 pub mod limits;
 mod record;
-mod released_traits;
 
 pub use entry::{EntryError, FORMAT, LogEntry, decode_entry, decode_log_entry, encode_entry, encode_operation};
 pub use error::{Malformed, Problem};

@@ -5,5 +5,5 @@ mod frozen_samples;
 mod frozen_trust;
 mod generators;
 mod identity;
-mod released;
 mod round_trip;
+mod settings_message;

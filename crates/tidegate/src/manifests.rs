@@ -64,7 +64,7 @@ impl Manifests {
         let written = if self.deletions.is_empty() {
             client.apply(&self.documents, id, run).await
         } else {
-            client.submit(&self.commands(), id, run).await
+            client.batch(&self.commands(), id, run).await
         };
         written.map_err(|error| self.locate_error(error))
     }

@@ -14,9 +14,8 @@ use toml::{Table, Value};
 use crate::workspace::{manifest, manifests};
 
 /// Crates without I/O, clock, randomness, tasks, logs and metrics.
-pub const PURE: [&str; 10] = [
+pub const PURE: [&str; 9] = [
     "tidegate-model",
-    "tidegate-core",
     "tidegate-machine",
     "tidegate-eligibility",
     "tidegate-controller",

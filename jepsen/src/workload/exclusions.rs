@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rand::RngExt as _;
 use serde_json::{Value, json};
-use tidegate_client::{Consistency, Filter, Place, WatchError};
+use tidegate_client::{Consistency, Filter, WatchError, WatchPosition};
 use tidegate_model::{CatalogChange, Object, ObjectKind, ObjectRef, Ppm, Release, RolloutState, Stored, Verb};
 use tokio::task::JoinSet;
 
@@ -96,7 +96,7 @@ async fn observe(world: Arc<World>) {
     }
 }
 
-async fn all(client: &tidegate_client::Client, caller: &mut Caller) -> Option<Place> {
+async fn all(client: &tidegate_client::Client, caller: &mut Caller) -> Option<WatchPosition> {
     let call = Call { f: "all", key: None, value: Value::Null, node: None };
     caller
         .call(call, async {
@@ -107,7 +107,7 @@ async fn all(client: &tidegate_client::Client, caller: &mut Caller) -> Option<Pl
                         _ => None,
                     };
                     let value: serde_json::Map<String, Value> = read.value.iter().filter_map(open_of).collect();
-                    let from = Place { epoch: 0, config_version: read.config_version };
+                    let from = WatchPosition { epoch: 0, config_version: read.config_version };
                     (Some(from), Completion::OkAt(value.into(), read.config_version))
                 }
                 Err(error) => (None, outcome_of_read(&error)),

@@ -90,7 +90,7 @@ pub(super) async fn publish(client: &Client, bytes: &[u8], manifest: String, rel
         Command::Transition(Transition { release, expected_version: None, reason: None, verb })
     });
     let commands: Vec<Command> = std::iter::once(Command::Apply(documents)).chain(publish).collect();
-    match client.submit(&commands, &client.request_id(), Run::Commit).await {
+    match client.batch(&commands, &client.request_id(), Run::Commit).await {
         Ok(written) => Completion::OkAt(json!(bytes.len()), written.config_version),
         Err(error) => outcome(&error),
     }

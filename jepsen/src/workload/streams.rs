@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tidegate_client::{Filter, Place, WatchError};
+use tidegate_client::{Filter, WatchError, WatchPosition};
 use tokio::task::JoinSet;
 
 use super::{Workload, World};
@@ -23,7 +23,7 @@ async fn watch(world: Arc<World>, number: usize) {
     let (client, mut caller) = (world.client(number), world.recorder.caller(NAME));
     for life in 0.. {
         let name = format!("w{number}-{life}");
-        let mut watch = client.watch(Place::default(), Filter::default());
+        let mut watch = client.watch(WatchPosition::default(), Filter::default());
         loop {
             let call = Call { f: "changes", key: Some(&name), value: Value::Null, node: None };
             let is_over = async {

@@ -116,7 +116,7 @@ impl Site {
     async fn transition(&self, id: &ReleaseId, verb: Verb) -> anyhow::Result<()> {
         let command =
             Command::Transition(Transition { reason: Some("benchmark".to_owned()), ..Transition::new(id.clone(), verb) });
-        Ok(self.admin.submit(&[command], &self.admin.request_id(), Run::Commit).await.map(drop)?)
+        Ok(self.admin.batch(&[command], &self.admin.request_id(), Run::Commit).await.map(drop)?)
     }
 
     /// The devices without the release check once. Those that are offered it report this outcome.

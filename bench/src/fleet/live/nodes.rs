@@ -78,7 +78,7 @@ impl Nodes {
             let documents = devices::release_documents(product, release)?;
             admin.apply(&documents, &admin.request_id(), Run::Commit).await.context("cannot create a release")?;
             for command in commands {
-                admin.submit(&[command], &admin.request_id(), Run::Commit).await.context("cannot start a rollout")?;
+                admin.batch(&[command], &admin.request_id(), Run::Commit).await.context("cannot start a rollout")?;
             }
         }
         self.wait_for_catalog().await

@@ -18,7 +18,6 @@ const SPREAD_MAX: Span = Span::from_secs(600);
 const MARGIN: Span = Span::from_secs(2);
 
 /// A time early in the device's next window, if that is closed now. Each device has its own, so that they do not all check at once.
-#[doc(hidden)]
 #[inline]
 #[must_use]
 pub fn check_in_window(snapshot: &Snapshot, request: &Request<'_>, decision: &Decision<'_>, now: Timestamp) -> Option<Timestamp> {

@@ -64,7 +64,7 @@ impl Summary<'_> {
             }
             Command::CascadeDelete(delete) => self.add("delete", format!("product {} with all of its objects", delete.product)),
             Command::Ambiguous(change) => {
-                self.add_command(&Command::Settings(SettingsChange::within(change)));
+                self.add_command(&Command::Settings(change.settings.clone()));
                 change.cascade_delete.iter().for_each(|delete| self.add_command(&delete.clone().into()));
             }
             Command::Token(TokenChange { name, grant: None }) => self.add("revoke token", name.to_string()),

@@ -1,12 +1,13 @@
 //! Canonical encoding of commands: two requests are the same request exactly if these bytes are.
 
 use super::Canonical;
-use crate::command::{CascadeDelete, Command, Delete, Document, Role, SettingsChange, TokenChange, Transition, Verb};
-use crate::controller_step::{ControllerStep, StepAction};
-use crate::digest::Digest;
+use crate::{
+    AmbiguousChange, CascadeDelete, Command, ControllerStep, Delete, Digest, Document, Role, SettingsChange, StepAction,
+    TokenChange, Transition, Verb,
+};
 
 impl Command {
-    /// The digest of the command alone, without its entry's caller, time and seed.
+    /// Identifies the request in the request table and the audit chain, so the digest of an existing command never changes.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut out = Vec::new();
@@ -35,35 +36,50 @@ impl<T: Canonical> Canonical for Box<T> {
     }
 }
 
+impl Canonical for Command {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let tagged: (u8, &dyn Canonical) = match self {
+            Self::Apply(documents) => (1, documents),
+            Self::Transition(transition) => (2, transition),
+            Self::Delete(delete) => (3, delete),
+            Self::Batch(commands) => (4, commands),
+            Self::Settings(change) => (5, change),
+            // These three share the tag of settings, whose message carries them.
+            Self::CascadeDelete(delete) => (5, &((3_u8, delete), SettingsChange::default())),
+            Self::Trust(change) => (5, &((4_u8, change), SettingsChange::default())),
+            Self::Ambiguous(change) => (5, change),
+            Self::Token(change) => (6, change),
+            Self::ControllerStep(step) => (7, step),
+            Self::Rollback(rollback) => (8, rollback),
+            Self::RollbackSettings(change) => (9, change),
+            Self::PruneReleases(prune) => (10, prune),
+            Self::Retention(change) => (11, change),
+        };
+        tagged.encode(out);
+    }
+}
+
 impl Canonical for SettingsChange {
     fn encode(&self, out: &mut Vec<u8>) {
-        // Newer fields come first, behind tags that no optional field begins with. So changes without them keep their digest, and
-        // a batch stays unambiguous.
-        if let Some(delete) = &self.cascade_delete {
-            out.push(3);
-            delete.encode(out);
+        let Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits } = self;
+        // A newer field comes first and only if it is set, behind a tag that no option begins with. The next free tag is 5.
+        if let Some(limits) = fleet_limits {
+            (2_u8, limits).encode(out);
         }
-        if let Some(change) = &self.trust {
-            out.push(4);
-            change.encode(out);
+        ((expected_version, history_versions_max), (audit_records_max, cluster_version)).encode(out);
+    }
+}
+
+impl Canonical for AmbiguousChange {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let Self { settings, cascade_delete, trust } = self;
+        if let Some(delete) = cascade_delete {
+            (3_u8, delete).encode(out);
         }
-        if let Some(limits) = &self.fleet_limits {
-            out.push(2);
-            limits.encode(out);
+        if let Some(change) = trust {
+            (4_u8, change).encode(out);
         }
-        let Self {
-            expected_version,
-            history_versions_max,
-            audit_records_max,
-            cluster_version,
-            fleet_limits: _,
-            cascade_delete: _,
-            trust: _,
-        } = self;
-        expected_version.encode(out);
-        history_versions_max.encode(out);
-        audit_records_max.encode(out);
-        cluster_version.encode(out);
+        settings.encode(out);
     }
 }
 
@@ -77,7 +93,6 @@ encode_fields! {
 }
 
 encode_variants! {
-    Command { 1 Apply(documents), 2 Transition(transition), 3 Delete(delete), 4 Batch(commands), 5 Settings(change), 6 Token(change), 7 ControllerStep(step) }
     Verb {
         1 Publish { supersede, insert_unphased },
         2 Pause,

@@ -78,7 +78,6 @@ macro_rules! gate_fields {
     ($($field:ident: $slot:ident, $name:literal, $since:literal;)*) => {
         impl Gate {
             /// All fields, in the order in which manifests print them.
-            #[doc(hidden)]
             pub fn fields(&mut self) -> impl Iterator<Item = field::Field<'_>> {
                 let Self { $($field),* } = self;
                 [$(field::Field { name: $name, since: $since, slot: field::Slot::$slot($field) }),*].into_iter()

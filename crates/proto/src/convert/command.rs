@@ -2,7 +2,7 @@
 
 use prost::bytes::Bytes;
 use tidegate_model::{
-    Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition, released,
+    AmbiguousChange, Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition,
 };
 use wire::command::Op;
 
@@ -71,7 +71,7 @@ impl TryFrom<wire::Command> for Command {
 }
 
 /// Rejects nesting before converting, which bounds recursion on hostile input.
-pub(super) fn batch_of<C: TryFrom<wire::Command, Error = Malformed>>(commands: Vec<wire::Command>) -> Result<Vec<C>, Malformed> {
+fn batch_of(commands: Vec<wire::Command>) -> Result<Vec<Command>, Malformed> {
     if let Some(nested) = commands.iter().position(|command| matches!(command.op, Some(Op::Batch(_)))) {
         return Err(Malformed::new(format!("commands[{nested}]"), Problem::NestedBatch));
     }
@@ -146,7 +146,25 @@ impl TryFrom<wire::SettingsChange> for Command {
     type Error = Malformed;
 
     fn try_from(value: wire::SettingsChange) -> Result<Self, Malformed> {
-        released::SettingsChange::try_from(value).map(Self::from)
+        let wire::SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, .. } = value;
+        let fleet_limits = value.fleet_limits.map(|limits| inner("fleet_limits", limits)).transpose()?;
+        let settings =
+            SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits };
+        let cascade_delete = value.cascade_delete.map(|delete| inner("cascade_delete", delete)).transpose()?;
+        let trust = value.trust.map(|change| inner("trust", change)).transpose()?;
+        let is_alone = settings == SettingsChange::default();
+        Ok(match (cascade_delete, trust) {
+            (None, None) => Self::Settings(settings),
+            (Some(delete), None) if is_alone => Self::CascadeDelete(delete),
+            (None, Some(change)) if is_alone => Self::Trust(Box::new(change)),
+            (cascade_delete, trust) => Self::Ambiguous(Box::new(AmbiguousChange { settings, cascade_delete, trust })),
+        })
+    }
+}
+
+impl From<&AmbiguousChange> for wire::SettingsChange {
+    fn from(AmbiguousChange { settings, cascade_delete, trust }: &AmbiguousChange) -> Self {
+        Self { cascade_delete: cascade_delete.as_ref().map(Into::into), trust: trust.as_ref().map(Into::into), ..settings.into() }
     }
 }
 

@@ -78,7 +78,7 @@ async fn push(client: &Client, output: Output, arguments: &Push) -> Outcome {
 
 async fn write(client: &Client, output: Output, bundle: Stored, request: &RequestId, is_dry: bool) -> Outcome {
     let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
-    let written = client.submit(&[command], &request_id(client, request)?, if is_dry { Run::Dry } else { Run::Commit }).await?;
+    let written = client.batch(&[command], &request_id(client, request)?, if is_dry { Run::Dry } else { Run::Commit }).await?;
     apply::report(output, &written, is_dry);
     Ok(())
 }

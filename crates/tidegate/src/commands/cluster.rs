@@ -6,7 +6,7 @@ use tidegate_client::admin::v1 as admin;
 use tidegate_client::admin::v1::WebhookStatus;
 use tidegate_client::{Client, Consistency, Endpoint};
 use tidegate_manifest::print::Value;
-use tidegate_model::released::SettingsChange;
+use tidegate_model::SettingsChange;
 use tidegate_planning::diagnosis::{alarms, away_since, diverged_fleet_pair, diverged_pair};
 use tidegate_proto::storage::v1::ParkedMessage;
 use tokio::time::Instant;

@@ -31,7 +31,7 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     let commands = commands(manifests, fleet)?;
     // The caller has dry-run only the documents. Let the cluster validate the publications too.
     if !fleet.publish.is_empty() {
-        client.submit(&commands, &client.request_id(), Run::Dry).await.map_err(|error| manifests.locate_error(error))?;
+        client.batch(&commands, &client.request_id(), Run::Dry).await.map_err(|error| manifests.locate_error(error))?;
     }
     let exported = client.export(None, Consistency::Linearizable).await?;
     let wall = time::now();

@@ -144,6 +144,6 @@ async fn publish(client: &Client, product: &ProductId) -> Outcome<(ReleaseId, Re
         policy.trigger = Trigger::At(time::now().plus(Span::from_secs(CHECK_INTERVAL.as_secs() + 1)));
     }
     commands.extend([new.create_command(), transition(&new.release, start)]);
-    client.submit(&commands, &client.request_id(), Run::Commit).await?;
+    client.batch(&commands, &client.request_id(), Run::Commit).await?;
     Ok((installed, new.release))
 }

@@ -4,7 +4,7 @@ use tidegate_client::admin::v1::{GetFleetUsageResponse, ProductUsage, Shedding};
 use tidegate_client::{Client, Consistency};
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
-use tidegate_model::released::SettingsChange;
+use tidegate_model::SettingsChange;
 use tidegate_model::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Invalid, ProductId, Retention, Span};
 use tidegate_planning::Size;
 use tidegate_planning::diagnosis::{of_quota, used_percent};

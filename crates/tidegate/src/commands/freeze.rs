@@ -40,7 +40,7 @@ pub async fn unfreeze(client: &Client, output: Output, scope: &Scope) -> Outcome
         note("there is no such freeze; nothing was changed");
     } else {
         let commands = Vec::from_iter(own.iter().map(delete));
-        apply::report(output, &client.submit(&commands, &request_id(client, &scope.request)?, Run::Commit).await?, false);
+        apply::report(output, &client.batch(&commands, &request_id(client, &scope.request)?, Run::Commit).await?, false);
     }
     own.iter()
         .filter(|hold| !hold.reason.is_empty())

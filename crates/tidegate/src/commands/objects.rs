@@ -116,7 +116,7 @@ async fn delete_cascading(client: &Client, output: Output, arguments: &Delete, r
     let ObjectRef::Product(product) = reference else { return Err(Failure::usage("--cascade applies only to a product")) };
     let batch = [Command::from(CascadeDelete { product: product.clone(), expected_version: arguments.expected_version })];
     if !arguments.yes {
-        match client.submit(&batch, &client.request_id(), Run::Dry).await {
+        match client.batch(&batch, &client.request_id(), Run::Dry).await {
             Ok(plan) => {
                 note(format!(
                     "this deletes product {product}, its fleet state and its events; objects: {}",
@@ -130,7 +130,7 @@ async fn delete_cascading(client: &Client, output: Output, arguments: &Delete, r
         }
     }
     let id = request_id(client, &arguments.request)?;
-    report(output, &client.submit(&batch, &id, Run::Commit).await?, false);
+    report(output, &client.batch(&batch, &id, Run::Commit).await?, false);
     Ok(())
 }
 

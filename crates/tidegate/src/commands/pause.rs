@@ -126,7 +126,7 @@ pub async fn transition_all(
         steps(it).into_iter().map(step)
     }));
     for batch in commands.chunks(BATCH_MAX) {
-        apply::report(output, &client.submit(batch, &client.request_id(), Run::Commit).await?, false);
+        apply::report(output, &client.batch(batch, &client.request_id(), Run::Commit).await?, false);
     }
     note(format!("{done} {}", plural(releases.len(), "rollout")));
     Ok(())

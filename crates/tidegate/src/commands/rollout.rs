@@ -239,7 +239,7 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
     } else if is_withdrawn && is_expected && (!revert || is_reverted) {
         report_unchanged(client, output, &release, &moved).await;
         // The devices that the first request missed are still waiting.
-        if revert && let Ok(written) = client.submit(&[Command::Transition(transition)], &client.request_id(), Run::Dry).await {
+        if revert && let Ok(written) = client.batch(&[Command::Transition(transition)], &client.request_id(), Run::Dry).await {
             apply::warn(&written);
         }
     } else {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::updaters::{FoundDevice, INSTALLED_VERSION};
-use tidegate_model::{Device, DeviceKey, Document, Spec, StoredBody as _};
+use tidegate_model::{Device, DeviceKey, Document, ObjectSpec as _, Spec, StoredBody as _};
 use tidegate_planning::release::{Target, version};
 
 use super::entries::fits_one_entry;

@@ -64,7 +64,7 @@ pub async fn commit_all(client: &Client, entries: &[Vec<Command>], id: &RequestI
     let mut all = Written { config_version: 0, objects: Vec::new(), warnings: Vec::new() };
     for (i, commands) in entries.iter().enumerate() {
         let id = if entries.len() == 1 { id.clone() } else { id_of_part(id, commands)? };
-        let written = client.submit(commands, &id, Run::Commit).await.inspect_err(|_| {
+        let written = client.batch(commands, &id, Run::Commit).await.inspect_err(|_| {
             if i > 0 {
                 note(format!("{i} of {} log entries were committed; run the import again to resume", entries.len()));
             }

@@ -105,7 +105,7 @@ fn enable(plan: &mut Plan, target: &Target, protocol: Protocol, objects: &[Objec
 async fn write(client: &Client, output: Output, arguments: &ImportStream, entries: &[Vec<Command>]) -> Outcome {
     let id = request_id(client, &arguments.request)?;
     if arguments.dry_run {
-        let written = client.submit(&entries[0], &id, Run::Dry).await?;
+        let written = client.batch(&entries[0], &id, Run::Dry).await?;
         report(output, &written, true);
         if entries.len() > 1 {
             note(format!("validated only the first of {} log entries, because the others depend on it", entries.len()));

@@ -37,7 +37,7 @@ pub async fn ramp(client: &Client, output: Output, release: &ReleaseId, bake: &s
         let (reason, verb) = (Some("switched to a time-based ramp".to_owned()), Verb::Advance { domain: None });
         commands.push(Command::Transition(Transition { release: release.clone(), expected_version: None, reason, verb }));
     }
-    apply::report(output, &client.submit(&commands, &request_id(client, request)?, Run::Commit).await?, false);
+    apply::report(output, &client.batch(&commands, &request_id(client, request)?, Run::Commit).await?, false);
     if is_active {
         note(reach_summary(client, release).await);
     }

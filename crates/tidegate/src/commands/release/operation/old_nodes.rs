@@ -29,7 +29,7 @@ pub async fn deploy(client: &Client, intent: &Intent, request: &DeployRequest, i
     let written = match &plan.command {
         None => return Ok(Ok(planned)),
         Some(Command::Transition(step)) if run == Run::Commit => client.transition(step, id).await.map(|moved| moved.written),
-        Some(command) => client.submit(command.parts(), id, run).await,
+        Some(command) => client.batch(command.parts(), id, run).await,
     };
     Ok(match written {
         Err(error) if request.assume_signed && error.code() == "UNSIGNED" => Ok(planned),

@@ -1,4 +1,4 @@
-//! The commands for rollbacks. They need cluster version 8, and cannot be part of a batch.
+//! The commands for rollbacks. They cannot be part of a batch.
 
 use crate::canonical::Canonical;
 use crate::{ProductId, ReleaseId, Span};

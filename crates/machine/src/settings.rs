@@ -3,7 +3,7 @@
 use tidegate_model::{Command, Digest, Principal, Role, TrustChange};
 
 /// Newest cluster version that this build knows.
-pub const CLUSTER_VERSION_MAX: u32 = 8;
+pub const CLUSTER_VERSION_MAX: u32 = 9;
 /// The cluster version from which new products default to `version_identifies_release`.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
 /// The cluster version from which versions in manifests are normalized.
@@ -43,6 +43,8 @@ pub const RETENTION: u32 = 8;
 pub const JOINING: u32 = 8;
 /// The cluster version from which products have natural versions and boards, and can change their version scheme.
 pub const OS_IMAGES: u32 = 8;
+/// The cluster version from which products are closed, releases are staged, and a write changes only what it names.
+pub const SAFE_DEFAULTS: u32 = 9;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -63,7 +63,7 @@ scenario() {
   create_product "$1" "$2"
   sed -i 's/protocols:/poll_interval: 30s, &/' product.yaml
   change apply -f product.yaml
-  publish() { change release create "$1" --product "$product" --file "$(build "$1" x86_64)" --publish --yes "${@:2}"; }
+  publish() { change deploy "$(build "$1" x86_64)" "${@:2}" --product "$product" --version "$1" --stages all=100 --no-wait; }
   # Not in a subshell, so that the client may keep running.
   gets() { install_update "${@:3}" > result 2>&1 || true; expect "$product: $1" "$2" cat result; }
 
@@ -71,7 +71,7 @@ scenario() {
   gets "first contact on ARM" '^no update' $board aarch64 1.0.0
   wait_for "the device is known" prints $pc tidegate device list --known --product "$product"
 
-  publish 2.0.0 --file "$(build 2.0.0 aarch64)"
+  publish 2.0.0 "$(build 2.0.0 aarch64)"
   gets "an update" '^x86_64 2.0.0' $pc x86_64 1.0.0
   restart $pc x86_64 1.0.0 2.0.0 succeeded >> restarts.log
   reports "$product: its success counts" $pc "$product-2.0.0" succeeded
@@ -89,7 +89,7 @@ scenario() {
   reports "$product: a pause before the reboot" $pc "$product-3.0.0" succeeded
   change rollout resume "$product-3.0.0"
 
-  publish 4.0.0 --stages all=100 --bake "${BAKE:-20s}"
+  publish 4.0.0 --bake "${BAKE:-20s}"
   gets "a bad release is installed" '^x86_64 4.0.0' $pc x86_64 3.0.0
   restart $pc x86_64 3.0.0 4.0.0 failed >> restarts.log
   TIMEOUT=120 wait_for "the rollout stops" prints GATE_FAILED tidegate rollout status "$product-4.0.0"

@@ -32,7 +32,7 @@ build() {
 
 # release PRODUCT VERSION: signs it, and offers it to all machines at once.
 release() {
-  quietly tidegate release create "$2" --product "$1" --file "$1-$2" --sign "$1-keys" --publish --yes
+  quietly tidegate deploy "$1-$2" --product "$1" --version "$2" --sign "$1-keys" --stages all=100 --no-wait
   change rollout complete "$1-$2" --yes --reason "small fleet"
 }
 

@@ -29,14 +29,14 @@ installer() { spawn "$1" "$TIDEGATE_BIN" agent --dir "$1" --product "$2" --upstr
 change apply -f products.yaml
 
 python3 "$suite/sample.py"
-change release create 1.0.0 --product image --file old.tar --publish
+change deploy old.tar --product image --version 1.0.0 --stages all=100 --no-wait
 installer device image --keep-file
 has_reported() { tidegate device versions --product image | grep image-1.0.0; }
 wait_for "the agent has installed the old file" has_reported
 before=$(kilobytes device VmHWM)
 : > access.log
 started=$SECONDS
-change release create 2.0.0 --product image --file new.tar --publish
+change deploy new.tar --product image --version 2.0.0 --stages all=100 --no-wait
 echo "  the upload with its deltas took $((SECONDS - started)) s"
 wait_for "the agent has installed the new file" cmp new.tar device.installed
 zstd -q --patch-from old.tar new.tar -o delta.zst 2> /dev/null
@@ -53,7 +53,7 @@ for n in $(seq 20); do
   installer "peer-$n" shared --share "10.0.0.$n:7420" --site shop
 done
 : > access.log
-change release create 1.0.0 --product shared --file shared.bin --publish
+change deploy shared.bin --product shared --version 1.0.0 --stages all=100 --no-wait
 for n in $(seq 20); do TIMEOUT=180 wait_for "peer $n has installed the file" cmp shared.bin "peer-$n.installed"; done
 at_most "bytes that 20 agents of a site downloaded together" "$(downloaded)" $((2 * 60 * 1024 * 1024))
 for n in $(seq 20); do stop "peer-$n"; done
@@ -64,7 +64,7 @@ change trust init --product guarded --keys keys
 change credential enrol --product guarded --batch shop --count 3 --secret-file enrol.token
 change trust set --product guarded --device-identity all
 head -c 60M /dev/urandom > guarded.bin
-change release create 1.0.0 --product guarded --file guarded.bin --sign keys --publish
+change deploy guarded.bin --product guarded --version 1.0.0 --sign keys --stages all=100 --no-wait
 install_guarded() {
   : > access.log
   spawn "guarded-$1" "$TIDEGATE_BIN" agent --dir "guarded-$1" --product guarded --upstream $upstream --root keys/root.json --enrol-token-file enrol.token \
@@ -83,7 +83,7 @@ mkdir services
 printf '#!/bin/sh\nexec sleep 3600\n' > idle
 for n in $(seq 100); do product "s$n" 4s; echo 'run = true' > "services/s$n.toml"; done > products.yaml
 change apply -f products.yaml
-for n in $(seq 100); do quietly tidegate release create 1.0.0 --product "s$n" --file idle --publish; done
+for n in $(seq 100); do quietly tidegate deploy idle --product "s$n" --version 1.0.0 --stages all=100 --no-wait; done
 spawn many "$TIDEGATE_BIN" agent --dir many --services services --upstream $upstream
 are_idle() { tidegate agent status --dir many -o json | jq -e '[.services[] | select(.runs and .reason == "UP_TO_DATE")] | length == 100'; }
 TIMEOUT=180 wait_for "100 services run" are_idle

@@ -39,12 +39,12 @@ differential "so is an NSIS installer, which keeps its name" "dist-5.0.0-x86_64e
 apps() { node "$suite/app.js" "$public_url/v1/electron/app/stable" "$@" | sort | uniq -c | xargs; }
 release() {
   printf '#!/bin/sh\necho runs %s\n' "$1" > "App-$1.AppImage"
-  change release create "$1" --product app --file "App-$1.AppImage" --publish --yes "${@:2}"
+  change deploy "App-$1.AppImage" --product app --version "$1" --stages "${2:-all=100}" --no-wait
 }
 none='^5 no update$'
 
 expect "an empty cohort is no error" "$none" apps 0.9.0 5
-release 1.0.0 --stages canary=1,broad=100
+release 1.0.0 canary=1,broad=100
 expect "a first release at 1% reaches at most 9 of 100 apps" '^(100|9[1-9]) no update' apps 0.9.0 100
 wait_for "apps without a version are known" prints '"key"' tidegate device list --known --product app -o json
 change rollout advance app-1.0.0 --yes
@@ -60,10 +60,10 @@ change rollout pause app-2.0.0
 expect "a pause stops it" "$none" apps 1.0.0 5
 expect "a pause downgrades no app" "$none" apps 2.0.0 5
 expect "an old app that sends its version gets the earlier release" '^5 runs 1.0.0$' apps 0.9.0 5 send-version
-change rollout undo app-2.0.0
-expect "undo downgrades no app" "$none" apps 2.0.0 5
-change rollout undo app-2.0.0 --revert
-expect "undo --revert does" '^5 runs 1.0.0$' apps 2.0.0 5
+change rollout withdraw app-2.0.0
+expect "a withdrawal downgrades no app" "$none" apps 2.0.0 5
+change rollout withdraw app-2.0.0 --revert
+expect "--revert does" '^5 runs 1.0.0$' apps 2.0.0 5
 
 release 3.0.0
 expect "a fix is installed" '^5 runs 3.0.0$' apps 2.0.0 5

@@ -22,7 +22,7 @@ start_provider() {
 as() { env -u TIDEGATE_TOKEN_FILE XDG_CONFIG_HOME="$work/$1" "$TIDEGATE_BIN" "${@:2}"; }
 fails() { ! "$@"; }
 log_in() {
-  as "$1" login --provider-ca ca.pem > "$1.log" 2>&1 &
+  as "$1" login > "$1.log" 2>&1 &
   wait_for "there is a code" grep 'confirm the code' "$1.log"
   node "$suite/person.js" "$1" "$(grep -o 'https://[^ ]*' "$1.log")" && wait $!
   cat "$1.log"

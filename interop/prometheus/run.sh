@@ -21,7 +21,7 @@ spawn prometheus prometheus --config.file prometheus.yaml --storage.tsdb.path ts
 # release VERSION ENDPOINT QUERY
 release() {
   echo "$1" > app.bin
-  change release create "$1" --product app --file app.bin
+  change deploy app.bin --product app --version "$1" --draft
   cat > policy.yaml << END
 kind: policy
 release: app-$1
@@ -49,11 +49,11 @@ release 2.0.0 prod "$errors"
 eventually "no data holds the rollout" 2.0.0 'HELD: QUERY_UNAVAILABLE.*returned no data'
 echo 'errors{version="2.0.0"} 0.25' >> exported/metrics.txt
 eventually "a value out of bounds stops it" 2.0.0 'PAUSED.*QUERY_FAILED.*returned 0.25 for \{version="2.0.0"\}, above its max of 0.01'
-change rollout undo app-2.0.0
+change rollout withdraw app-2.0.0
 
 release 3.0.0 prod 'max(errors'
 eventually "status has the error of an invalid query" 3.0.0 'QUERY_UNAVAILABLE.*Prometheus refused it.*parse error'
-change rollout undo app-3.0.0
+change rollout withdraw app-3.0.0
 
 release 4.0.0 staging 'scalar(min(errors))'
 eventually "status names an unknown endpoint" 4.0.0 'QUERY_UNAVAILABLE.*no such endpoint for product app'

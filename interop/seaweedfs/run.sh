@@ -37,7 +37,7 @@ start_cluster "payloads = {bucket = \"$bucket\", gc_grace = \"20s\"}"
 create_product pump ""
 head -c 5M /dev/urandom > 1.0.0
 head -c 50K /dev/urandom > 2.0.0
-change release create 1.0.0 --product pump --file 1.0.0 --publish --yes
+change deploy 1.0.0 --product pump --version 1.0.0 --stages all=100 --no-wait
 push 2.0.0
 expect "the first cluster owns the bucket" ' OWNED' tidegate bucket status
 

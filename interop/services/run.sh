@@ -126,8 +126,7 @@ printed second 'add --supersede'
 deploy 0 app 3.0.1 prod --supersede
 now "the hotfix runs in production" serves app 2.0.0 3.0.1
 
-twice 0 rollout undo app-prod-3.0.1 --revert
-twice 0 rollout undo app-prod-3.0.1
+twice 0 rollout withdraw app-prod-3.0.1 --revert
 eventually "production is reverted" serves app 2.0.0 2.0.0
 
 # The main process of each service on machine 3.

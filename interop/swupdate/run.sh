@@ -24,7 +24,7 @@ END
   printf '%s\n' sw-description sw-description.sig firmware | cpio --quiet -o -H crc > "$2-$1.swu"
   echo "$2-$1.swu,platform=$2"
 }
-release() { change release create "$1" --product thermo --file "$(build "$1" any)" --publish --yes; }
+release() { change deploy "$(build "$1" any)" --product thermo --version "$1" --stages all=100 --no-wait; }
 
 # boot DEVICE "NAME=VALUE ..." [SURICATTA OPTIONS]: restarts SWUpdate.
 boot() {
@@ -115,7 +115,7 @@ gets_nothing "a recalled release is not installed" late "model=T2 version=2.0.0"
 start_node 3
 change credential add-issuer factory.key --generate --product thermo
 change trust set --product thermo --device-identity all
-change rollout undo thermo-2.1.0
+change rollout withdraw thermo-2.1.0
 release 2.2.0
 credential=$(tidegate credential issue --issuer-key factory.key --product thermo --batch b1 --device plain)
 token_setting="targettoken = \"$credential\";" boot plain "model=T2 version=2.0.0"

@@ -59,7 +59,7 @@ follow_doctor() {
 has_caught_up() { tidegate cluster verify && ! { tidegate doctor || true; } | grep -Ei 'timestamp.json.*expire|problem +clock'; }
 ship() {
   echo "1.$week.0" > file
-  reviewed tidegate release create "1.$week.0" --product app --file file --sign keys --publish --yes &&
+  reviewed tidegate deploy file --product app --version "1.$week.0" --sign keys --stages all=100 --no-wait &&
     reviewed tidegate rollout complete "app-1.$week.0" --yes --reason "small fleet"
 }
 

@@ -36,7 +36,7 @@ wait_for "the receiver runs" curl -s --cacert ca.pem https://hooks.test:8443/
 
 create_product pump ""
 head -c 5M /dev/urandom > 1.0.0
-change release create 1.0.0 --product pump --file 1.0.0 --publish --yes
+change deploy 1.0.0 --product pump --version 1.0.0 --stages all=100 --no-wait
 
 agent proxied https://updates.test:7400 HTTPS_PROXY=$proxy
 agent exempt https://direct.test:7400 HTTPS_PROXY=$proxy NO_PROXY=direct.test
@@ -51,7 +51,7 @@ agent rejected https://updates.test:7400 HTTPS_PROXY=${proxy/fleet/nobody}
 eventually "a proxy failure names the proxy" 'last error.*via proxy 127.0.0.1:3128' tidegate agent status --dir rejected
 
 # A new webhook receives only later events, so publish until all three have started.
-publish() { tidegate release create "1.0.$SECONDS" --product pump --file 1.0.0 --publish --yes; grep /tls receiver.log; }
+publish() { tidegate deploy 1.0.0 --product pump --version "1.0.$SECONDS" --stages all=100 --no-wait; grep /tls receiver.log; }
 wait_for "a webhook is delivered" publish
 expect "an HTTPS webhook has basic auth" "POST /tls $basic None" cat receiver.log
 expect "it uses a tunnel" 'CONNECT hooks.test:8443' cat proxy.log

@@ -7,7 +7,7 @@ create_product pump ""
 # reads DESCRIPTION ROOT_VERSION [FLAGS...]: signs a release, which python-tuf must verify.
 reads() {
   echo "$1" > pümp.bin
-  change release create "$2.0.0" --product pump --file pümp.bin --sign keys "${@:3}"
+  change deploy pümp.bin --product pump --version "$2.0.0" --draft --sign keys "${@:3}"
   expect "python-tuf verifies $1" "^root $2$" python3 "$suite/client.py" "$(device_url $(($2 % 3 + 1)))/v1/tuf/pump/" "$2.0.0/pümp.bin" pümp.bin
 }
 change trust init --product pump --keys keys --root-keys 3 --root-threshold 2
@@ -43,7 +43,7 @@ http {
 }
 END
 serve() { ln -sfn "$1" served; }
-release() { change release create "$1" --product lamp --file "$1/lamp" --publish --yes; }
+release() { change deploy "$1/lamp" --product lamp --version "$1" --stages all=100 --no-wait; }
 has_error() { tidegate agent status --dir agent | tee /dev/stderr | grep -Eiq "$1"; }
 installs() { wait_for "the agent installs $1" cmp installed "$1/lamp"; pass "the agent verifies $2"; }
 

@@ -21,10 +21,10 @@ create_fleet_products() {
   create_product fleet cincinnati
   create_product thermo ddi
   echo firmware > image.swu
-  change release create 1.0.0 --product fleet --file image.swu --publish --yes
-  change release create 1.0.0 --product thermo --file image.swu --publish --yes
-  change rollout complete thermo-1.0.0
-  change release create 2.0.0 --product thermo --file image.swu --publish --yes
+  change deploy image.swu --product fleet --version 1.0.0 --stages all=100 --no-wait
+  change deploy image.swu --product thermo --version 1.0.0 --stages all=100 --no-wait
+  change rollout complete thermo-1.0.0 --reason "first version"
+  change deploy image.swu --product thermo --version 2.0.0 --stages all=100 --no-wait
   change rollout pause thermo-2.0.0
 }
 

@@ -43,10 +43,10 @@ releases=0
 exercise() {
   local version=$((++releases)).0.0 load
   head -c 200K /dev/urandom > "pump-$version"
-  reviewed release create $version --product pump --file "pump-$version" --publish --yes ${sign:-}
+  reviewed deploy "pump-$version" --product pump --version $version --stages all=100 --no-wait ${sign:-}
   wait_for "the agent installs $version" cmp installed "pump-$version"
   wait_for "the agent reports $version" has_reported "pump-$version"
-  reviewed rollout complete "pump-$version"
+  reviewed rollout complete "pump-$version" --reason "small fleet"
   for load in "${loads[@]}"; do
     wait_for "$load make progress" has_progressed "$load" $(($(count "$load") + 6))
     kill -0 "${pids[$load]}" || fail "$1: $(tail -5 "$load.log")"
@@ -73,7 +73,7 @@ create_product pump ""
 sed -i 's/allow_unregistered/poll_interval: 1s, &/' product.yaml
 change apply -f product.yaml
 head -c 5M /dev/urandom > load.bin
-change release create 1.0.0 --product load --file load.bin --publish --yes
+change deploy load.bin --product load --version 1.0.0 --stages all=100 --no-wait
 create_fleet_products
 start_edge "$old"
 start_agent "$old"

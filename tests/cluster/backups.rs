@@ -139,9 +139,9 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     let update = noise(PIECE_BYTES + 17, 1);
     site.write("v1", "first");
     site.write("v2", &update);
-    site.run("release create 1.0.0 --file v1 --publish --yes").await;
-    site.run("rollout complete pump-1.0.0").await;
-    site.run("release create 2.0.0 --file v2 --stages all=100 --bake 1h --publish --yes").await;
+    site.run("deploy v1 --product pump --version 1.0.0 --stages all=100 --no-wait").await;
+    site.run("rollout complete pump-1.0.0 --reason test").await;
+    site.run("deploy v2 --product pump --version 2.0.0 --stages all=100 --bake 1h --no-wait").await;
     site.apply("{kind: override, id: lab, product: pump, bundle: pump-1.0.0, devices: [lab-1]}").await;
     wait::until("all nodes agree", TIMEOUT, || async { site.try_run("cluster verify").await.ok() }).await;
     assert!(site.is_offered("d1").await && site.is_offered("lab-1").await);

@@ -10,14 +10,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidegate_harness::cluster::Cluster;
-use tidegate_harness::process::Build;
 use tidegate_harness::{fleet, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const ACTIVE: [&str; 5] = ["d1", "d2", "d3", "d4", "d5"];
 const DEPLOY: &str = "deploy FILE --product app --version 2.0.0";
-const CREATE: &str = "release create 2.0.0 --file FILE";
+const AT_ONCE: &str = "deploy FILE --product app --stages all=100 --no-wait";
 const LAB_FIRST: &str = "{kind: cohort, id: stable, product: app, default_policy: {stages: [
     {name: lab, selector: {attributes: {env: [lab]}}, gate: {approvals: 1}}, {name: all}]}}";
 
@@ -174,10 +173,10 @@ async fn a_release_that_bricks_every_device_pauses_after_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn manual_stages_pause_on_failure() {
+async fn a_stage_too_small_for_one_device_pauses_on_failure() {
     let site = Site::start("").await;
     site.introduce(&ACTIVE).await;
-    site.run(&format!("{CREATE} --stages canary=0.0001,all=100 --publish"), 0).await;
+    site.run(&format!("{DEPLOY} --stages canary=0.0001,all=100 --no-wait"), 0).await;
     let (_, err, offered) = site.run_with_devices("rollout wait app-2.0.0", 1, "rolled_back_locally").await;
     assert_has(&err, &["is paused: GATE_FAILED"]);
     assert_eq!(offered, 1, "a share without a device gets one");
@@ -191,8 +190,8 @@ async fn the_default_policy_of_the_cohort_wins() {
     assert_has(&site.run(&format!("{DEPLOY} --max-failure-percent 5 --dry-run"), 0).await.0, &["min_sample: 1"]);
     site.cluster.apply(LAB_FIRST).await;
 
-    assert_has(&site.run(&format!("{CREATE} --dry-run"), 0).await.0, &["kind: policy", "approvals: 1"]);
-    assert_has(&site.run(&format!("{CREATE} --to region=eu --dry-run"), 0).await.0, &["approvals: 1", "region"]);
+    assert_has(&site.run(&format!("{DEPLOY} --draft --dry-run"), 0).await.0, &["kind: policy", "approvals: 1"]);
+    assert_has(&site.run(&format!("{DEPLOY} --to region=eu --dry-run"), 0).await.0, &["approvals: 1", "region"]);
     assert_has(&site.run(&format!("{DEPLOY} --to env=prod"), 2).await.1, &["excludes all devices from stage lab"]);
     assert_has(&site.run(&format!("{DEPLOY} --stages all=100 --dry-run"), 0).await.1, &["--stages replaces the default policy"]);
 
@@ -261,27 +260,17 @@ async fn a_feed_without_evidence_rolls_out_by_time() {
     let (status, _) = site.run("rollout status app-2.0.0", 0).await;
     assert!(status.contains("completes when its ramp ends") && !status.contains("waits for advance"), "{status}");
     assert_has(&feed().await, &["2.0.0", "<sparkle:phasedRolloutInterval>86400<"]);
-    site.run("rollout undo app-2.0.0", 0).await;
+    site.run("rollout withdraw app-2.0.0", 0).await;
 
     let (out, err) = site.run("deploy FILE --product app --version 3.0.0 --time-based --bake 1s", 0).await;
     assert_has(&out, &["COMPLETED"]);
     assert!(!err.contains("need evidence"), "{err}");
 
-    site.run("release create 4.0.0 --file FILE --bake 1h", 0).await;
+    site.run("deploy FILE --product app --version 4.0.0 --bake 1h --draft", 0).await;
     assert_has(&site.run("rollout publish app-4.0.0", 0).await.1, &["tidegate rollout ramp app-4.0.0 --bake 1d"]);
 
-    let (out, _) = site.run("release create 44 --product mac --new-product --protocol sparkle --file FILE --dry-run", 0).await;
+    let (out, _) = site.run("deploy FILE --product mac --version 44 --protocol sparkle --dry-run", 0).await;
     assert!(out.contains("mac-44") && !out.contains("44.0"), "{out}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_older_cluster_gets_a_fixed_limit_and_a_warning() {
-    let site = Site::of(Cluster::start_build(3, "", Build::Later).await);
-    let create = "release create 2.0.0 --product app --new-product --url https://downloads.example/a --file FILE --bake 1h";
-    let (manifest, err) = site.run(&format!("{create} --dry-run"), 0).await;
-    assert_has(&manifest, &["name: pilot", "max_failure_percent: 5"]);
-    assert!(!manifest.contains("adaptive"), "{manifest}");
-    assert_has(&err, &["tidegate cluster settings cluster_version=6"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -299,11 +288,11 @@ async fn a_targeted_deploy_exits_with_its_result_and_can_be_repeated() {
     for verb in ["pause", "publish"] {
         assert_has(&site.run(&format!("rollout {verb} app-2.0.0 --if-needed"), 0).await.0, &["PAUSED"]);
     }
-    site.run("rollout undo app-2.0.0 --revert", 0).await;
-    assert_has(&site.run("rollout undo app-2.0.0", 0).await.1, &["are offered app-1.0.0"]);
+    site.run("rollout withdraw app-2.0.0 --revert", 0).await;
+    assert_has(&site.run("rollout withdraw app-2.0.0 --revert", 0).await.1, &["are offered app-1.0.0"]);
     // Without a way back, the stop still takes effect.
     for _ in 0..2 {
-        let (out, err) = site.run("rollout undo app-1.0.0 --revert", 1).await;
+        let (out, err) = site.run("rollout withdraw app-1.0.0 --revert", 1).await;
         assert_has(&(out + &err), &["ROLLED_BACK", "app-1.0.0 is withdrawn, but its devices keep it"]);
     }
     assert_has(&site.run(&line, 1).await.1, &["was withdrawn"]);
@@ -312,14 +301,14 @@ async fn a_targeted_deploy_exits_with_its_result_and_can_be_repeated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_version_keeps_its_file_and_its_order() {
     let site = Site::start("").await;
-    site.run(&format!("{CREATE} --publish"), 0).await;
-    assert_has(&site.run(&format!("{CREATE} --publish"), 0).await.0, &["unchanged"]);
+    site.run(&format!("{AT_ONCE} --version 2.0.0"), 0).await;
+    assert_has(&site.run(&format!("{AT_ONCE} --version 2.0.0"), 0).await.0, &["unchanged"]);
     std::fs::write(site.cluster.folder.path().join("app.bin"), "fix").expect("the test's folder can be written");
-    assert_has(&site.run(CREATE, 1).await.1, &["has other content"]);
+    assert_has(&site.run(DEPLOY, 1).await.1, &["has other content"]);
 
-    let hotfix = "release create 1.0.1 --file FILE";
-    assert_has(&site.run(&format!("{hotfix} --publish"), 1).await.1, &["1.0.1 is below app-2.0.0", "--insert-unphased"]);
-    assert_has(&site.run(hotfix, 0).await.1, &["warning: 1.0.1 is below"]);
+    let hotfix = "deploy FILE --product app --version 1.0.1";
+    assert_has(&site.run(hotfix, 1).await.1, &["1.0.1 is below app-2.0.0", "--insert-unphased"]);
+    assert_has(&site.run(&format!("{hotfix} --draft"), 0).await.1, &["warning: 1.0.1 is below"]);
     site.run("rollout publish app-1.0.1", 1).await;
     site.run("rollout publish app-1.0.1 --insert-unphased", 0).await;
     let (out, _) = site.run("check --product app --device d1 --release app-1.0.1", 0).await;
@@ -392,7 +381,7 @@ async fn a_recall_ends_the_wait() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted() {
-    for (stop, scheme) in [("bundle recall", "semver"), ("rollout undo", "semver"), ("rollout pause", "dotted")] {
+    for (stop, scheme) in [("bundle recall", "semver"), ("rollout withdraw", "semver"), ("rollout pause", "dotted")] {
         let site = Site::start(&format!(", version_scheme: {scheme}")).await;
         site.introduce(&ACTIVE).await;
         site.run("deploy FILE --product app --version 3.0.0 --no-wait", 0).await;
@@ -409,7 +398,7 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
         site.run(&format!("{stop} app-3.0.0"), 0).await;
         let line = format!("{DEPLOY} --stages all=100 --bake 1s --supersede");
         let (_, err, _) = site.run_with_devices(&line, 1, "succeeded").await;
-        assert_eq!(err.contains("do not go down to 2.0.0"), stop != "rollout undo", "{err}");
+        assert_eq!(err.contains("do not go down to 2.0.0"), stop != "rollout withdraw", "{err}");
         assert_has(
             &err,
             &[
@@ -426,18 +415,16 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn promote_names_its_draft_and_avoids_the_id_of_another_product() {
+async fn a_draft_with_its_own_id_and_url_is_offered_once_it_is_published() {
     let site = Site::start("").await;
-    site.run("release create 1.0.0 --product db --new-product --file FILE --id prod-1.0.0", 0).await;
-    site.cluster.apply("{kind: cohort, id: prod, product: app}").await;
-    let line = "rollout promote app-1.0.0 --to prod";
-    assert_has(&site.run(line, 0).await.1, &["tidegate rollout publish app-prod-1.0.0"]);
-    assert_has(
-        &site.run(line, 1).await.1,
-        &["app-prod-1.0.0 already exists", "promoted already", "rollout publish app-prod-1.0.0"],
-    );
-    site.run("rollout publish app-prod-1.0.0", 0).await;
-    assert_has(&site.run(line, 1).await.1, &["promoted already", "rollout status app-prod-1.0.0"]);
+    let line = format!("{DEPLOY} --stages all=100 --id spring --url https://downloads.example/a");
+    assert_has(&site.run(&format!("{line} --draft"), 0).await.1, &["tidegate rollout publish spring"]);
+    assert_has(&site.run("get bundle app-2.0.0 -o yaml", 0).await.0, &["https://downloads.example/a"]);
+    fleet::catch_up(&site.cluster).await;
+    assert!(!site.is_offered("d1").await);
+    site.run(&format!("{line} --no-wait"), 0).await;
+    fleet::catch_up(&site.cluster).await;
+    assert!(site.is_offered("d1").await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -453,7 +440,7 @@ async fn a_hotfix_does_not_pass_its_gates_while_most_targets_are_stranded() {
         (site.run("device list --known --product app", 0).await.0.matches("ahead-").count() == 60).then_some(())
     })
     .await;
-    site.run("rollout undo app-3.0.0", 0).await;
+    site.run("rollout withdraw app-3.0.0", 0).await;
     let (_, err, _) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "succeeded").await;
     assert_has(&err, &["cannot reach most", "stage 1 of 2", "tidegate rollback app --version app-3.0.0"]);
     site.run("rollout withdraw app-3.0.0 --revert", 0).await;
@@ -465,14 +452,12 @@ async fn a_promotion_is_staged_and_a_retry_returns_its_first_result() {
     let site = Site::of(Cluster::start(1).await);
     let cohorts = "{kind: cohort, id: beta, product: app}, {kind: cohort, id: prod, product: app}";
     site.cluster.apply(&format!("[{{kind: product, id: app, version_scheme: integer}}, {cohorts}]")).await;
-    for line in [
-        "deploy FILE --product app --version 7 --cohort beta --no-wait --request-id a",
-        "rollout promote app-beta-7 --to prod --request-id b",
-    ] {
-        assert_eq!(site.run(line, 0).await.0, site.run(line, 0).await.0);
-    }
-    assert_has(&site.run("rollout publish prod-1 --request-id b", 1).await.1, &["REQUEST_ID_REUSED"]);
-    let (out, err) = site.run("rollout publish prod-1", 0).await;
+    let line = "deploy FILE --product app --version 7 --cohort beta --no-wait --request-id a";
+    assert_eq!(site.run(line, 0).await.0, site.run(line, 0).await.0);
+    assert_has(&site.run("rollout complete app-beta-7 --reason test --request-id a", 1).await.1, &["REQUEST_ID_REUSED"]);
+    site.run("rollout complete app-beta-7 --reason test", 0).await;
+    let (_, err) = site.run("promote app --to prod", 0).await;
+    let (out, _) = site.run("rollout status app-prod-7", 0).await;
     assert!(out.contains("canary") && !err.contains("NOT_GATED"), "{out}{err}");
 }
 
@@ -488,7 +473,6 @@ async fn writes_that_bypass_gates_or_version_order_warn() {
         {kind: release, id: old, product: app, cohort: stable, bundle: old, previous: [app-1.0.0], adopt: completed}]";
     assert_has(&apply(lower).await, &["NOT_GATED: old", "BELOW_HIGHER_VERSION: old has a lower version than app-1.0.0"]);
     assert!(!apply(lower).await.contains("warning"), "an unchanged manifest publishes nothing");
-    assert_has(&site.run("release create 1.5.0 --file FILE --publish", 0).await.1, &["NOT_GATED: app-1.5.0"]);
 
     let follower = |id: &str, more: &str| format!("{{kind: cohort, id: {id}, product: app, follows: stable{more}}}");
     apply(&follower("open", "")).await;
@@ -508,7 +492,7 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
         }
     };
     for version in ["2.0.0", "3.0.0"] {
-        site.run(&format!("release create {version} --file FILE --publish"), 0).await;
+        site.run(&format!("{AT_ONCE} --version {version}"), 0).await;
         site.run(&format!("rollout complete app-{version} --reason test"), 0).await;
     }
     wait::until("all devices run 3.0.0", TIMEOUT, || async {
@@ -549,7 +533,7 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
 #[tokio::test(flavor = "multi_thread")]
 async fn clear_warns_only_if_the_device_has_not_failed() {
     let site = Site::start("").await;
-    site.run("release create 2.0.0 --file FILE --publish", 0).await;
+    site.run(&format!("{AT_ONCE} --version 2.0.0"), 0).await;
     site.report("d1", "failed").await;
     fleet::agree(&site.cluster).await;
     let warns = async || site.run("rollout clear app-2.0.0 --device d1", 0).await.1.contains("NOTHING_TO_CLEAR");
@@ -611,7 +595,7 @@ async fn a_rollback_reaches_the_devices_of_an_environment_through_its_copies() {
         let request = json!({"product": "app", "device": "t1", "release": release, "attributes": {"env": "test"}});
         site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body
     };
-    site.run("release create 2.0.0 --file FILE --publish", 0).await;
+    site.run(&format!("{AT_ONCE} --version 2.0.0"), 0).await;
     site.run("rollout complete app-2.0.0 --reason test", 0).await;
     wait::until("the device is known", TIMEOUT, || async {
         check("app-2.0.0").await;
@@ -661,9 +645,9 @@ async fn a_metric_pauses_a_completed_release() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_active_release_that_admits_everybody_stays_the_way_back() {
     let site = Site::start("").await;
-    site.run("release create 2.0.0 --file FILE --publish --stages canary=1,broad=100", 0).await;
+    site.run("deploy FILE --product app --version 2.0.0 --stages canary=1,broad=100 --no-wait", 0).await;
     site.run("rollout advance app-2.0.0 --reason test", 0).await;
-    site.run("release create 3.0.0 --file FILE --publish --stages canary=1,broad=100", 0).await;
+    site.run("deploy FILE --product app --version 3.0.0 --stages canary=1,broad=100 --no-wait", 0).await;
     assert_has(&site.run("rollback app --dry-run", 0).await.1, &["back to app-2.0.0"]);
     site.run("rollout complete app-3.0.0 --reason test", 0).await;
     assert_has(&site.run("rollback app --dry-run", 0).await.1, &["back to app-2.0.0"]);

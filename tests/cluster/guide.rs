@@ -235,17 +235,17 @@ const MISTAKES: [(&str, &str); 17] = [
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mistyped_release_is_named_and_changes_nothing() {
     const SESSION: &str = r#"```console
-$ echo firmware > a.bin; tidegate release create 1.3.1 --product thermo --new-product --file a.bin --url https://downloads.example/a
+$ echo firmware > a.bin; tidegate deploy a.bin --product thermo --version 1.3.1 --url https://downloads.example/a --draft
 ...
-$ tidegate release create 1.3.1 --product termo --file a.bin --url https://downloads.example/a
-error: NOT_FOUND: --product: product termo does not exist; did you mean thermo? --new-product creates it
+$ tidegate deploy a.bin --product termo --version 1.3.1 --url https://downloads.example/a --dry-run > /dev/null
+warning: creating product termo; did you mean thermo?
 ...
-$ tidegate release create 1.3.1 --product thermo --file a.bin --url https://downloads.example/b
+$ tidegate deploy a.bin --product thermo --version 1.3.1 --url https://downloads.example/b
 error: ALREADY_EXISTS: bundle thermo-1.3.1 already exists and has another URL; nothing was changed. Use a new version
 ...
-$ tidegate release create 1.4.0 --product thermo --file b.bin --url https://downloads.example/a
+$ tidegate deploy b.bin --product thermo --version 1.4.0 --url https://downloads.example/a
 error: cannot open b.bin: No such file or directory (os error 2)
-$ tidegate release create 1.4.0 --product thermo --file a.bin --url https://downloads.example/a --stages canary=10,broad=5
+$ tidegate deploy a.bin --product thermo --version 1.4.0 --url https://downloads.example/a --stages canary=10,broad=5
 error: --stages: "broad=5" must exceed the previous stage's 10%
 $ tidegate get release thermo-1.4.0
 error: NOT_FOUND: [..]

@@ -117,7 +117,7 @@ async fn the_audit_names_the_caller_verb_and_objects_of_each_action() {
     let timer = token(&cluster, &root, "timer", "backup").await;
     let hold = write(&cluster, "hold.yaml", "{kind: hold, id: winter, product: app, scope: {product: app}, hold: freeze}");
     for command in [
-        format!("{root} release create 1.0.0 --product web --new-product --file {hold} --publish --yes"),
+        format!("{root} deploy {hold} --product web --version 1.0.0 --stages all=100 --no-wait"),
         format!("{root} bundle recall b1"),
         format!("{root} apply -f {hold}"),
         format!("{root} cluster transfer-leader --to {follower}"),
@@ -131,7 +131,7 @@ async fn the_audit_names_the_caller_verb_and_objects_of_each_action() {
     let audit = run(&cluster, &format!("{root} audit tail --lines 100")).await;
     let audit = audit.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
     for record in [
-        "root grant token timer (role backup) - done",
+        "root grant token timer (role backup on all products) - done",
         "root apply product web, cohort web/stable, bundle web-1.0.0, release web-1.0.0",
         "; publish web-1.0.0 - done",
         "root recall bundle b1 - done",

@@ -24,7 +24,7 @@ pub const THREE_NODES: &str = r"
 /// The signed product `app`, whose devices check every second, and `ship VERSION`, which offers a file with that text to all.
 const SIGNED_PRODUCT: &str = r#"
     $ printf '%s\n' '- {kind: product, id: app, default_cohort: stable, allow_unregistered: true, poll_interval: 1s}' '- {kind: cohort, id: stable, product: app}' > app.yaml
-    $ echo 'echo $1 > file; tidegate release create $1 --product app --file file --sign keys --publish --yes > ship.out 2>&1 && tidegate rollout complete app-$1 --yes --reason test > ship.out 2>&1 || cat ship.out' > ship
+    $ echo 'echo $1 > file; tidegate deploy file --product app --version $1 --sign keys --stages all=100 --no-wait > ship.out 2>&1 && tidegate rollout complete app-$1 --yes --reason test > ship.out 2>&1 || cat ship.out' > ship
     $ tidegate apply -f app.yaml && tidegate trust init --product app --keys keys && tidegate trust set --product app --device-identity all
     ..."#;
 /// The flags of a service that copies what it installs to `$HOME/NAME.installed`.

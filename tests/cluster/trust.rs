@@ -65,7 +65,7 @@ fn agent(cluster: &Cluster, name: &str, upstream: &str, flags: &str) -> tokio::p
 async fn a_resume_that_awaits_review_names_the_releases_that_stay_paused() {
     let cluster = start().await;
     let steps = "
-        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...
         $ tidegate pause app --version 1.0.0 && tidegate pause app
         ...";
@@ -82,12 +82,12 @@ async fn a_resume_that_awaits_review_names_the_releases_that_stay_paused() {
 async fn undo_stops_at_once_and_its_revert_waits_for_review() {
     let cluster = start().await;
     let steps = "
-        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...";
     run(&cluster, steps).await;
     require_review(&cluster).await;
     let steps = "
-        $ tidegate --token-file a rollout undo app-2.0.0 --revert 2> out; echo $?; grep -o 'already in effect.*' out
+        $ tidegate --token-file a rollout withdraw app-2.0.0 --revert 2> out; echo $?; grep -o 'already in effect.*' out
         6
         already in effect: release app-2.0.0 is withdrawn
         $ tidegate --token-file a rollout status app-2.0.0 -o json | grep -o 'tidegate change approve'
@@ -95,7 +95,7 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out)
         ...
         approved and executed change [..]
-        $ tidegate --token-file a rollout undo app-2.0.0 2>&1 | grep offered
+        $ tidegate --token-file a rollout withdraw app-2.0.0 --revert 2>&1 | grep offered
         devices that run it are offered app-1.0.0";
     run(&cluster, steps).await;
 }
@@ -104,7 +104,7 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
 async fn the_proposer_of_a_skipped_stage_sees_the_hold_that_it_overrides() {
     let cluster = start().await;
     let steps = "
-        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...
         $ echo 3 > f; tidegate deploy f --product app --version 3.0.0 --bake 1s --no-wait
         ...
@@ -157,7 +157,7 @@ async fn a_proposer_is_warned_through_every_node() {
 async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_default_target() {
     let cluster = start().await;
     let steps = "
-        $ for n in 1 2 3 4; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2 3 4; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...";
     run(&cluster, steps).await;
     require_review(&cluster).await;
@@ -195,7 +195,7 @@ async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_
 async fn a_rollback_that_awaits_review_outlasts_the_publication_of_a_fix() {
     let cluster = start().await;
     let steps = "
-        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...";
     run(&cluster, steps).await;
     require_review(&cluster).await;
@@ -214,7 +214,7 @@ async fn a_rollback_that_awaits_review_outlasts_the_publication_of_a_fix() {
 async fn a_rollback_that_is_repeated_before_its_review_still_redirects_an_earlier_one() {
     let cluster = start().await;
     let steps = "
-        $ for n in 1 2 3; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2 3; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...
         $ tidegate rollback app --no-wait > out 2>&1";
     run(&cluster, steps).await;

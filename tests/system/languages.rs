@@ -15,7 +15,7 @@ async fn run_example(program: &str, arguments: &[&str], file: &str) {
     let cluster = Cluster::start(3).await;
     let artifact = cluster.folder.path().join("app.bin");
     std::fs::write(&artifact, "app").expect("the test directory is writable");
-    let create = "release create 1.3.0 --new-product --product app --url https://downloads.example/a --publish --file";
+    let create = "deploy --product app --version 1.3.0 --url https://downloads.example/a --stages all=100 --no-wait";
     cluster.run(&create.split(' ').chain(artifact.to_str()).collect::<Vec<_>>()).await;
     // The example's write is a freeze, which its second run sees.
     for expected in ["check: OFFER_LATEST", "check: HOLD_FREEZE"] {

@@ -36,7 +36,7 @@ impl Admin {
             acknowledge: request.acknowledge,
             reason: request.reason,
         };
-        let plan = rollback::plan(catalog, release, &options, node.replica.write_version());
+        let plan = rollback::plan(catalog, release, &options);
 
         let mut response = admin::RollbackResponse::default();
         (response.release, response.cohort, response.notices) =
@@ -105,11 +105,6 @@ impl Admin {
         caller.require_object(&run.after, &ObjectRef::Release(rollback.release.clone()))?;
         planned_progress(node, run, &Vec::from_iter([&rollback.release].into_iter().chain(&rollback.others).cloned()), demand)
             .await
-    }
-
-    /// The cluster version for which a page plans a rollback.
-    pub fn write_version(&self, caller: &Caller) -> Result<u32> {
-        Ok(self.authorize(caller, Action::ReadCatalog)?.replica.write_version())
     }
 
     /// Reads a product's rollback settings.

@@ -6,7 +6,7 @@ use tidegate_proto::admin::v1::access_service_client::AccessServiceClient;
 use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
 
-// Each of these calls can be repeated, so none needs a request id. Older nodes refuse them with `UNIMPLEMENTED`.
+// Each of these calls can be repeated, so none needs a request id.
 impl Client {
     /// The cluster's CA, and the generation of its keys.
     ///

@@ -20,9 +20,6 @@ use crate::read::{Consistency, wire};
 
 impl Client {
     /// The failing background tasks of the node that responds.
-    ///
-    /// # Errors
-    /// [`Error::Refused`] with `UNIMPLEMENTED` from a node that predates this call.
     pub async fn task_failures(&self) -> Result<Vec<tidegate_proto::admin::v1::TaskFailure>, Error> {
         use tidegate_proto::admin::v1::{ListTaskFailuresRequest, status_service_client::StatusServiceClient};
         let request = ListTaskFailuresRequest::default();

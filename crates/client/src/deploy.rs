@@ -13,7 +13,7 @@ impl Client {
     /// Creates, widens, publishes or promotes a release, as the CLI does. `request_id` replaces that of the request.
     ///
     /// # Errors
-    /// [`Error::Refused`]: `CONFLICT` after a concurrent write, or `UNIMPLEMENTED` from a node that predates this call.
+    /// [`Error::Refused`]: `CONFLICT` after a concurrent write.
     pub async fn deploy(&self, mut request: DeployRequest, request_id: &RequestId) -> Result<DeployResponse, Error> {
         request.request_id = request_id.to_string();
         let kind = if request.dry_run { Kind::Read } else { Kind::Write(request_id) };

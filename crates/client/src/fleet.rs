@@ -111,9 +111,6 @@ impl Client {
     }
 
     /// The fleet state of each product against its limits. [`Client::cluster_update_settings`] changes the limits.
-    ///
-    /// # Errors
-    /// [`Error::Refused`] `UNIMPLEMENTED` from an older node.
     pub async fn fleet_usage(&self, consistency: Consistency) -> Result<admin::GetFleetUsageResponse, Error> {
         let message = admin::GetFleetUsageRequest { consistency: wire(consistency) };
         self.call(Kind::Read, &message, rpc!(FleetServiceClient::get_fleet_usage)).await

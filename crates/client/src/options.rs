@@ -110,7 +110,7 @@ impl Endpoint {
     pub(crate) fn explain_unimplemented(&self) -> String {
         let admin = self.guess_admin().map_or(String::new(), |admin| format!(", probably {admin}"));
         format!(
-            "{self} does not implement this call: it is a device or peer port, or an older build; use the admin port \
+            "{self} does not implement this call: it is a device or peer port; use the admin port \
              (`listen.admin`{admin})"
         )
     }

@@ -192,7 +192,7 @@ impl Client {
     /// The state, cause, counts and suggested action of the rollouts that `request` selects, from all pages.
     ///
     /// # Errors
-    /// [`Error::Refused`] `NOT_FOUND` if it names a release that does not exist, or `UNIMPLEMENTED` from an older node.
+    /// [`Error::Refused`] `NOT_FOUND` if it names a release that does not exist.
     pub async fn rollouts(&self, mut request: admin::ListRolloutsRequest) -> Result<Vec<admin::RolloutSummary>, Error> {
         let mut rollouts = Vec::new();
         for _ in 0..limits::PAGES_MAX {

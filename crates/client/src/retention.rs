@@ -13,7 +13,7 @@ impl Client {
     /// Deletes releases that nothing needs, as `tidegate release prune` does. One call may leave some for the next.
     ///
     /// # Errors
-    /// [`Error::Refused`], also with `REVIEW_REQUIRED`, or with `UNIMPLEMENTED` from a node that predates this call.
+    /// [`Error::Refused`], also with `REVIEW_REQUIRED`.
     pub async fn prune_releases(&self, request: &PruneReleasesRequest) -> Result<PruneReleasesResponse, Error> {
         // Each attempt is planned again, so a retry needs no request id.
         self.call(Kind::Read, request, rpc!(RetentionServiceClient::prune_releases)).await
@@ -22,7 +22,7 @@ impl Client {
     /// Reads the rule by which the cluster prunes a product's releases.
     ///
     /// # Errors
-    /// [`Error::Refused`]: `NOT_FOUND`, or `UNIMPLEMENTED` from a node that predates this call.
+    /// [`Error::Refused`]: `NOT_FOUND`.
     pub async fn retention(&self, product: &str) -> Result<Option<RetentionRule>, Error> {
         let mut request = GetRetentionRequest::default();
         product.clone_into(&mut request.product);

@@ -14,7 +14,7 @@ impl Client {
     /// Stops a release and sends its devices back, as `tidegate rollback` does. `request_id` replaces that of the request.
     ///
     /// # Errors
-    /// [`Error::Refused`]: `REVIEW_REQUIRED` once the release is stopped, or `UNIMPLEMENTED` from a node that predates this call.
+    /// [`Error::Refused`]: `REVIEW_REQUIRED` once the release is stopped.
     pub async fn rollback(&self, mut request: RollbackRequest, request_id: &RequestId) -> Result<RollbackResponse, Error> {
         request.request_id = request_id.to_string();
         let kind = if request.dry_run { Kind::Read } else { Kind::Write(request_id) };
@@ -24,7 +24,7 @@ impl Client {
     /// Counts the devices of a release that is being rolled back.
     ///
     /// # Errors
-    /// [`Error::Refused`]: `NOT_FOUND`, or `UNIMPLEMENTED` from a node that predates this call.
+    /// [`Error::Refused`]: `NOT_FOUND`.
     pub async fn rollback_progress(&self, release: &ReleaseId) -> Result<RollbackProgress, Error> {
         let mut request = GetRollbackProgressRequest::default();
         request.release = release.to_string();
@@ -32,9 +32,6 @@ impl Client {
     }
 
     /// Reads a product's rollback settings.
-    ///
-    /// # Errors
-    /// [`Error::Refused`] with `UNIMPLEMENTED` from a node that predates this call.
     pub async fn rollback_settings(&self, product: &str) -> Result<RollbackSettings, Error> {
         let mut request = GetRollbackSettingsRequest::default();
         product.clone_into(&mut request.product);

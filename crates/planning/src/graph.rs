@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::rollback::{Refusal, last_healthy, require_way_back};
-use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::hardware::parameter;
 use tidegate_model::{
@@ -179,13 +178,11 @@ pub fn stable_versions(releases: &[Release], bundles: &[Bundle]) -> BTreeSet<Str
 ///
 /// # Errors
 /// There is none, or no way back to a target that the operator has not chosen.
-pub fn revert_to(catalog: &Catalog, release: &Release, cluster_version: u32) -> Result<ReleaseId, Refusal> {
+pub fn revert_to(catalog: &Catalog, release: &Release) -> Result<ReleaseId, Refusal> {
     let held_back: BTreeSet<ReleaseId> = copies_of_paused(catalog).into_values().flatten().collect();
     let stored = release.rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
     let stored = stored.filter(|target| can_revert_to(catalog, target) && !held_back.contains(&target.id));
-    let earlier = std::iter::successors(last_healthy(catalog, release), |later| last_healthy(catalog, later));
-    let is_accepted = |target: &&Release| cluster_version >= EXPOSURE_RULES || target.rollout.state != RolloutState::RolledBack;
-    let target = &stored.into_iter().chain(earlier).find(is_accepted).ok_or(Refusal::NoTarget)?.id;
+    let target = &stored.or_else(|| last_healthy(catalog, release)).ok_or(Refusal::NoTarget)?.id;
     if release.rollout.revert_to.as_ref() != Some(target) {
         require_way_back(catalog, release, target)?;
     }
@@ -252,7 +249,7 @@ mod tests {
             for release in releases {
                 catalog.apply(&CatalogChange::Put(Object::Release(Stored { version: 1, created, body: release.clone() }.into())));
             }
-            revert_to(&catalog, &releases[3], EXPOSURE_RULES).unwrap().to_string()
+            revert_to(&catalog, &releases[3]).unwrap().to_string()
         };
         assert_eq!(target(&releases), "r1");
         releases[3].rollout.revert_to = Some(releases[0].id.clone());

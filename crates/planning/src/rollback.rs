@@ -1,4 +1,4 @@
-//! Finds the release that an operator means by a product, and plans its rollback for the cluster's version.
+//! Finds the release that an operator means by a product, and plans its rollback.
 
 pub mod boards;
 pub mod cohorts;
@@ -7,14 +7,11 @@ use std::collections::BTreeSet;
 
 use tidegate_machine::ReasonCode;
 use tidegate_machine::rollback::{self, Refusal, Target};
-use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::continuous::successors;
 use tidegate_model::{
-    Catalog, CohortId, Command, HoldKind, HoldScope, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage,
+    Catalog, CohortId, Command, HoldKind, HoldScope, Invalid, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage,
     Transition, Updater, Verb, board, environment, policy_of, version_of,
 };
-
-use crate::graph;
 
 /// A release as operators name it. Only the product is needed while that has one cohort.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,17 +155,13 @@ fn window_notice(catalog: &Catalog, release: &Release) -> Option<String> {
 }
 
 /// Plans the rollback of a release. If its devices cannot go back, the command only stops it.
-pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_version: u32) -> Plan {
+pub fn plan(catalog: &Catalog, release: &Release, options: &Options) -> Plan {
     // The withdrawal replaces the stored reason.
     let verdict = || ReasonCode::of(release).filter(|_| release.rollout.gate_failed).map(|_| release.rollout.reason.clone());
     let reason = options.reason.clone().or_else(verdict);
-    let transition =
-        |id: &ReleaseId, verb| Command::Transition(Transition { reason: reason.clone(), ..Transition::new(id.clone(), verb) });
-    let is_current = cluster_version >= EXPOSURE_RULES;
     let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
     let way_back = to.and_then(|to| {
-        let plain = graph::revert_to(catalog, release, cluster_version).ok().filter(|_| !is_current);
-        let to = to.as_ref().map(Target::Chosen).or(plain.as_ref().map(Target::Planned)).unwrap_or(Target::Default);
+        let to = to.as_ref().map_or(Target::Default, Target::Chosen);
         let plan = rollback::plan(catalog, release, to, options.acknowledge)?;
         let mut others = plan.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
         // One that goes there already sends no further device back.
@@ -180,19 +173,13 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         others.find(is_shared).map(|other| Refusal::OtherEnvironment(other.id.clone())).map_or(Ok(plan), Err)
     });
     let command = match (&way_back, release.rollout.state) {
-        (Ok(plan), _) if is_current => Some(Command::Rollback(Rollback {
+        (Ok(plan), _) => Some(Command::Rollback(Rollback {
             release: release.id.clone(),
             to: plan.target.clone(),
             others: plan.releases.iter().skip(1).cloned().collect(),
             acknowledge: options.acknowledge,
             reason: reason.clone(),
         })),
-        (Ok(plan), _) => {
-            let verb = Verb::Withdraw { revert_to: Some(plan.target.clone()), revert_share: Ppm::EVERYBODY, open_barrier: true };
-            let is_own = |id: &&ReleaseId| catalog.releases().get(*id).is_some_and(|it| it.body.cohort == release.cohort);
-            Some(Command::Batch(plan.releases.iter().filter(is_own).map(|id| transition(id, verb.clone())).collect()))
-        }
-        (Err(_), RolloutState::Completed) if !is_current => Some(transition(&release.id, Verb::Disable)),
         (Err(_), RolloutState::Active | RolloutState::Completed) => {
             let reason = Some(reason.clone().unwrap_or_else(|| rollback::PAUSED_FOR_ROLLBACK.to_owned()));
             Some(Command::Transition(Transition { reason, ..Transition::new(release.id.clone(), Verb::Pause) }))
@@ -256,9 +243,6 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         let forward_only =
             protocols.filter(|it| !matches!(it, Updater::Ddi | Updater::Mender | Updater::Omaha | Updater::Openfeature));
         notices.extend(forward_only.map(|it| format!("{} clients may refuse a lower version; those need a fix", it.as_str())));
-        notices.extend((!is_current).then(|| {
-            format!("below cluster version {EXPOSURE_RULES}, a freeze blocks the rollback, and failures do not halt it")
-        }));
     } else if way_back == Err(Refusal::NoTarget) {
         let command = add_target_command(catalog, release);
         notices.extend(

@@ -182,9 +182,6 @@ pub enum Command {
         #[arg(long, value_name = "DIR")]
         to: Option<PathBuf>,
     },
-    /// Print the version of this binary
-    #[command(hide = true)]
-    Version,
 }
 
 #[derive(Debug, Args)]

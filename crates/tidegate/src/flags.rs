@@ -9,22 +9,19 @@ use tidegate_planning::release::Error as PlanError;
 use crate::exit::{Failure, Outcome};
 
 /// Transition fields that have a `tidegate rollout` flag or argument.
-const FIELDS: &str =
-    "release expected_version request_id reason insert_unphased revert_to revert_percent domain by device to as keep_version";
+const FIELDS: &str = "release expected_version request_id reason insert_unphased revert_to revert_percent domain by device";
 /// Fields of a new release, each with its nested fields, and their flags.
-const RELEASE_FLAGS: [(&str, &str); 12] = [
+const RELEASE_FLAGS: [(&str, &str); 10] = [
     ("replaces", "--replaces"),
     ("max_unavailable", "--max-unavailable"),
     ("metrics", "--metric"),
-    ("version", "VERSION"),
-    ("artifacts[0].sha256", "--sha256"),
+    ("version", "--version"),
     ("artifacts[0].url", "--url"),
-    ("artifacts[0].name", "--file"),
+    ("artifacts[0].name", "FILE"),
     ("stages", "--stages"),
     ("bake_ms", "--bake"),
     ("selector", "--to"),
     ("cohort", "--cohort"),
-    ("as", "--as"),
 ];
 
 /// Phrases that refer to a flag.
@@ -83,10 +80,7 @@ fn rewrite(message: &str, fields: &mut Vec<FieldViolation>) -> String {
     let mut message = message.to_owned();
     for field in &mut *fields {
         let Some((name, flag)) = flags().find(|(name, _)| *name == field.field) else { continue };
-        let value = format!("{:?}", field.value);
-        // The user never typed the `false` of an absent switch.
-        let phrase = if field.value == "false" { flag.clone() } else { format!("{flag}: {value}") };
-        message = message.replace(&format!("{name}: {value}"), &phrase);
+        message = message.replace(&format!("{name}: {:?}", field.value), &format!("{flag}: {:?}", field.value));
         (field.field, field.rule) = (flag, replace_phrases(&field.rule));
     }
     let message = replace_phrases(&message);
@@ -125,9 +119,7 @@ mod tests {
 
     #[test]
     fn a_field_that_was_given_as_a_flag_is_named_by_the_flag() {
-        let rule = "must be given: only products with whole-number versions have a next number";
-        assert_eq!(phrase("keep_version", "false", rule), format!("release r1: --keep-version {rule}"));
-        assert_eq!(phrase("to", "stable", "must be another cohort"), "release r1: --to: \"stable\" must be another cohort");
+        assert_eq!(phrase("domain", "eu", "must be listed"), "release r1: --domain: \"eu\" must be listed");
         assert_eq!(
             phrase("revert_percent", "5", "must only be given together with revert_to"),
             "release r1: --revert-percent: \"5\" must only be given together with --revert-to"

@@ -53,13 +53,6 @@ pub async fn find<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outc
     optional(client.get(reference, Consistency::Linearizable).await)?.map(|read| downcast(&read.value).cloned()).transpose()
 }
 
-/// The cluster version under which the next write applies.
-pub async fn cluster_version(client: &Client) -> Outcome<u32> {
-    let status = client.cluster_status().await?;
-    // The first write raises a new cluster to the version that its nodes support.
-    Ok(if status.config_version == 0 { status.supported_version } else { status.cluster_version })
-}
-
 /// Lists the objects of `kind`, which must be the kind of `T`.
 pub async fn list<T: StoredBody>(client: &Client, kind: ObjectKind, product: Option<&ProductId>) -> Outcome<Vec<T>> {
     let objects = client.list(kind, product, Consistency::Linearizable).await?.value;

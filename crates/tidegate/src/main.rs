@@ -138,12 +138,6 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Cluster(command) => commands::cluster::cluster(&client()?, output, command).await,
         Command::Doctor { config } => commands::doctor::doctor(&cli.global, &client()?, config.as_ref()).await,
         Command::Explain(arguments) => commands::explain::explain(output, arguments.topic.as_deref()),
-        Command::Version => {
-            let (version, build) = (output::text(env!("CARGO_PKG_VERSION")), output::text(env!("TIDEGATE_BUILD")));
-            let value = output::map([("version", version), ("build", build)]);
-            output::print_summary(output, &value, Cli::command().render_version().trim_end());
-            Ok(())
-        }
         Command::Completions { shell } => {
             let mut script = Vec::new();
             complete::script(*shell, &mut script).map_err(anyhow::Error::new)?;

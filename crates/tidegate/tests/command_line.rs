@@ -36,12 +36,10 @@ fn the_help_command_matches_the_help_flag() {
 }
 
 #[test]
-fn the_version_command_matches_the_version_flag() {
+fn the_version_flag_names_the_build() {
     let version = env!("CARGO_PKG_VERSION");
     let build = env!("TIDEGATE_BUILD");
-    assert_eq!(run(&["version"]), (Some(0), format!("tidegate {version} (build {build})\n"), String::new()));
-    assert_eq!(run(&["version"]), run(&["--version"]));
-    assert_eq!(run(&["version", "-o", "json"]).1, format!("{{\"version\":\"{version}\",\"build\":\"{build}\"}}\n"));
+    assert_eq!(run(&["--version"]), (Some(0), format!("tidegate {version} (build {build})\n"), String::new()));
 }
 
 #[test]
@@ -95,8 +93,6 @@ fn the_output_flag_is_global() {
 fn usage_errors_name_the_flag_and_value() {
     for (arguments, expected) in [
         (&["get", "relaeses"][..], "KIND: \"relaeses\" must be one of product, "),
-        (&["rollout", "promote", "r1", "--to", "a b"], "--to: \"a b\" must be "),
-        (&["rollout", "promote", "r1", "--to", "beta", "--as", "/"], "--as: \"/\" must be "),
         (&["rollout", "withdraw", "r1", "--revert-percent", "101"], "--revert-percent: \"101\" must be "),
         (&["rollout", "pause", "r1", "--request-id", ""], "--request-id: \"\" must be "),
         (&["check", "--product", "os", "--attr", "model"], "--attr: \"model\" must be KEY=VALUE"),

@@ -173,7 +173,7 @@ fn hints_match_what_the_node_accepts() {
     // A dry run suggests `apply` only if that works, which it does not for a file that was never uploaded.
     file("app.bin", "firmware");
     for (url, apply_code) in [("", 1), (" --url https://dl.example/app.bin", 0)] {
-        let (manifest, hint) = run(&format!("release create 1.0.0 --product app --new-product --file app.bin --dry-run{url}"), 0);
+        let (manifest, hint) = run(&format!("deploy app.bin --product app --version 1.0.0 --dry-run{url}"), 0);
         assert_eq!(hint.contains("tidegate apply"), apply_code == 0, "{hint}");
         file("app.yaml", &manifest);
         run("apply -f app.yaml", apply_code);

@@ -126,7 +126,7 @@ async fn an_agent_enrols_through_an_edge_which_guards_its_files_offline_and_no_s
         ...
         $ tidegate credential enrol --product app --batch b1 --count 1 --secret-file enrol
         ...
-        $ echo good > f && tidegate release create 1.0.0 --product app --file f --sign keys --publish --yes
+        $ echo good > f && tidegate deploy f --product app --version 1.0.0 --sign keys --stages all=100 --no-wait
         ...";
     run(&cluster, setup).await;
     let mut edge = Edge::start(cluster.folder.path(), "edge", &cluster.endpoints(), &[]);
@@ -160,8 +160,11 @@ async fn an_agent_enrols_through_an_edge_which_guards_its_files_offline_and_no_s
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_that_cannot_enrol_updates_while_it_may_and_keeps_trying() {
     let cluster = start().await;
-    run(&cluster, "$ echo wrong | tee enrol > f && tidegate release create 1.0.0 --product app --file f --publish --yes\n...")
-        .await;
+    run(
+        &cluster,
+        "$ echo wrong | tee enrol > f && tidegate deploy f --product app --version 1.0.0 --stages all=100 --no-wait\n...",
+    )
+    .await;
     let _agent = agent(&cluster, "agent", &cluster.nodes[0].addresses.device, "--enrol-token-file enrol");
     let steps = "
         $ cmp f agent.installed && tidegate agent status --dir agent | grep -q 'the enrolment token is not' # retry
@@ -177,7 +180,7 @@ async fn an_agent_that_cannot_enrol_updates_while_it_may_and_keeps_trying() {
 #[tokio::test(flavor = "multi_thread")]
 async fn simulated_devices_prove_themselves_and_a_misspelled_revocation_gets_a_warning() {
     let steps = "
-        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        $ for n in 1 2; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --stages all=100 --no-wait || exit; done
         ...
         $ tidegate credential add-issuer factory.key --generate --product app && tidegate trust set --product app --device-identity all
         ...

@@ -22,11 +22,11 @@ async fn start_signed() -> Cluster {
     let setup = "
         $ printf good > f && tidegate trust init --product app --keys keys
         ...
-        $ tidegate release create 1.0.0 --product app --file f --publish --yes
+        $ tidegate deploy f --product app --version 1.0.0 --stages all=100 --no-wait
         ...
         error: UNSIGNED: [..]
         ...
-        $ tidegate release create 1.0.0 --product app --file f --publish --yes --sign keys
+        $ tidegate deploy f --product app --version 1.0.0 --sign keys --stages all=100 --no-wait
         ...";
     run(&cluster, setup).await;
     cluster
@@ -98,17 +98,17 @@ async fn an_agent_follows_a_rotation_and_reverts_only_as_signed() {
     let _agent = agent(&cluster, "agent", &cluster.nodes[0].addresses.device, "--root keys/1.root.json");
     let steps = "
         $ cmp f agent.installed # retry
-        $ tidegate rollout complete app-1.0.0 && cp -r keys stolen && tidegate trust rotate --product app --keys keys --replace root --replace targets
+        $ tidegate rollout complete app-1.0.0 --reason test && cp -r keys stolen && tidegate trust rotate --product app --keys keys --replace root --replace targets
         ...
-        $ echo two > g && tidegate release create 2.0.0 --product app --file g --publish --yes --sign stolen
+        $ echo two > g && tidegate deploy g --product app --version 2.0.0 --sign stolen --stages all=100 --no-wait
         ...
         error: UNSIGNED: [..]
         the missing targets keys are targets-[..]
         ...
-        $ tidegate release create 2.0.0 --product app --file g --publish --yes --sign keys
+        $ tidegate deploy g --product app --version 2.0.0 --sign keys --stages all=100 --no-wait
         ...
         $ cmp g agent.installed && tidegate events tail --release app-2.0.0 | grep -q succeeded # retry
-        $ tidegate bundle sign 2.0.0 --product app --keys keys --revert-to none && tidegate rollout undo app-2.0.0 --revert
+        $ tidegate bundle sign 2.0.0 --product app --keys keys --revert-to none && tidegate rollout withdraw app-2.0.0 --revert
         ...
         warning: [..]that have run 2.0.0 refuse this downgrade: [..]--revert-to 1.0.0`
         ...
@@ -122,11 +122,11 @@ async fn an_agent_follows_a_rotation_and_reverts_only_as_signed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revert_to_an_unsigned_version_names_every_step_at_once() {
     let steps = "
-        $ tidegate rollout complete app-1.0.0 && tidegate bundle unsign 1.0.0 --product app --keys keys
+        $ tidegate rollout complete app-1.0.0 --reason test && tidegate bundle unsign 1.0.0 --product app --keys keys
         ...
-        $ tidegate release create 2.0.0 --product app --file f --publish --yes --sign keys
+        $ tidegate deploy f --product app --version 2.0.0 --sign keys --stages all=100 --no-wait
         ...
-        $ tidegate rollout undo app-2.0.0 --revert 2>&1 | grep ^warning | grep -o 'bundle sign [^`]*'
+        $ tidegate rollout withdraw app-2.0.0 --revert 2>&1 | grep ^warning | grep -o 'bundle sign [^`]*'
         bundle sign 1.0.0 --product app --keys DIR --file FILE
         bundle sign 2.0.0 --product app --keys DIR --revert-to 1.0.0";
     run(&start_signed().await, steps).await;
@@ -136,7 +136,7 @@ async fn a_revert_to_an_unsigned_version_names_every_step_at_once() {
 async fn a_dry_run_and_a_review_warn_about_a_downgrade_until_it_is_signed() {
     let cluster = start_signed().await;
     let steps = "
-        $ for n in 2 3 4 5 6; do tidegate release create $n.0.0 --product app --file f --sign keys || exit; done
+        $ for n in 2 3 4 5 6; do tidegate deploy f --product app --version $n.0.0 --sign keys --draft || exit; done
         ...
         $ for n in 5 6; do tidegate bundle sign $n.0.0 --product app --keys keys --revert-to 4.0.0 || exit; done
         ...
@@ -166,11 +166,11 @@ async fn signing_ignores_no_flag_wrong_signature_or_recall() {
         $ printf %064d 1 > other.pub; tidegate trust init --product app --keys keys --targets-public-key other.pub
         error: ALREADY_EXISTS: the existing root does not match --targets-public-key;[..]
         ...
-        $ for n in 2 3 4; do tidegate release create $n.0.0 --product app --file f --sign keys || exit; done
+        $ for n in 2 3 4; do tidegate deploy f --product app --version $n.0.0 --sign keys --draft || exit; done
         ...
         $ tidegate bundle recall app-4.0.0
         ...
-        $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
+        $ tidegate deploy f --product app --version 5.0.0 --sign keys --draft 2>&1 | grep -o 'downgrade to.*'
         downgrade to 1.0.0, 2.0.0, 3.0.0
         $ rm keys/targets-*.key; tidegate trust renew --product app --keys keys --signer 'echo 00'
         error: UNSIGNED: [..]
@@ -185,7 +185,7 @@ async fn a_release_without_a_gate_stays_a_way_back_after_many_bad_ones() {
     let steps = "
         $ for n in 2 3 4; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --sign keys --no-wait && tidegate rollback app --no-wait || exit; done
         ...
-        $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
+        $ tidegate deploy f --product app --version 5.0.0 --sign keys --draft 2>&1 | grep -o 'downgrade to.*'
         downgrade to 1.0.0, 2.0.0, 3.0.0, 4.0.0";
     run(&start_signed().await, steps).await;
 }
@@ -218,7 +218,7 @@ async fn the_timestamp_is_renewed_after_a_day() {
 async fn no_call_stores_an_unsigned_override_or_unverified_metadata() {
     let cluster = start_signed().await;
     let unsigned_override = "
-        $ echo two > g && tidegate release create 2.0.0 --product app --file g
+        $ echo two > g && tidegate deploy g --product app --version 2.0.0 --draft
         ...
         $ echo '{kind: override, id: o, product: app, devices: [d1], bundle: app-2.0.0}' | tidegate apply -f -
         error: UNSIGNED: [..]
@@ -246,7 +246,7 @@ async fn no_call_stores_an_unsigned_override_or_unverified_metadata() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status_doctor_and_the_audit_log_show_that_the_offered_release_was_unsigned() {
     let steps = "
-        $ tidegate rollout complete app-1.0.0 > /dev/null 2>&1; tidegate doctor | grep -c 'not signed' || true
+        $ tidegate rollout complete app-1.0.0 --reason test > /dev/null 2>&1; tidegate doctor | grep -c 'not signed' || true
         0
         $ tidegate bundle unsign 1.0.0 --product app --keys keys
         ...
@@ -268,7 +268,7 @@ async fn status_doctor_and_the_audit_log_show_that_the_offered_release_was_unsig
 async fn parallel_jobs_sign_their_boards_and_too_many_files_change_nothing() {
     let cluster = start_signed().await;
     let steps = "
-        $ tidegate rollout complete app-1.0.0 > out 2>&1 || cat out
+        $ tidegate rollout complete app-1.0.0 --reason test > out 2>&1 || cat out
         $ seq 1001 | while read n; do echo $n > b$n.img; done
         $ seq 24 | xargs -P 24 -I N sh -c 'tidegate deploy bN.img,board=bN --product app --version 2.0.0 --sign keys --no-wait > N.out 2>&1 || cat N.out'
         $ tidegate deploy $(seq 1001 | sed 's/.*/b&.img,board=b&/') --product app --version 3.0.0 --sign keys --no-wait

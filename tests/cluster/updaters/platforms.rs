@@ -24,12 +24,12 @@ async fn get(cluster: &Cluster, path: &str, headers: &[(&str, &str)]) -> String 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_electron_build_is_served_with_its_names_and_block_maps() {
     let cluster = Cluster::start_with(1, "protocols.public_url = \"https://u.example/ota/\"").await;
-    for (version, flag) in [("1.0.0", "--new-product"), ("2.0.0", "--deltas=0"), ("2.0.0", "--deltas=0")] {
+    for version in ["1.0.0", "2.0.0", "2.0.0"] {
         let (name, channel) =
             (format!("N Setup {version}.exe"), format!("version: {version}\nfiles:\n- url: N Setup {version}.exe"));
         let files = [("latest.yml", &*channel), (&name, &name), (&format!("{name}.blockmap"), version)];
         let dist = write(&cluster, "dist", &files);
-        cluster.run(&["release", "create", version, "--product", "n", "--file", &dist, "--publish", "--yes", flag]).await;
+        cluster.run(&["deploy", &dist, "--product=n", "--version", version, "--stages=all=100", "--no-wait", "--deltas=0"]).await;
     }
     fleet::catch_up(&cluster).await;
     let feed = get(&cluster, "/ota/v1/electron/n/stable/latest.yml", &[("x-forwarded-host", "other.example")]).await;
@@ -57,9 +57,9 @@ async fn an_electron_build_is_served_with_its_names_and_block_maps() {
 async fn files_of_one_name_reach_their_own_architecture() {
     let cluster = Cluster::start(1).await;
     let [intel, arm] =
-        ["amd64", "arm64"].map(|arch| format!("--file={}/os.bin,platform={arch}", write(&cluster, arch, &[("os.bin", arch)])));
-    let flags = ["--product=default", "--new-product", "--protocol=ddi", "--publish", "--yes"];
-    cluster.run(&[&["release", "create", "2.0.0", &intel, &arm], &flags[..]].concat()).await;
+        ["amd64", "arm64"].map(|arch| format!("{}/os.bin,platform={arch}", write(&cluster, arch, &[("os.bin", arch)])));
+    let flags = ["--product=default", "--protocol=ddi", "--stages=all=100", "--no-wait"];
+    cluster.run(&[&["deploy", "--version=2.0.0", &intel, &arm], &flags[..]].concat()).await;
     fleet::catch_up(&cluster).await;
 
     let mut device = cluster.device(0);
@@ -87,20 +87,9 @@ async fn files_of_one_name_reach_their_own_architecture() {
 async fn a_sparkle_that_ignores_hardware_sees_only_the_intel_build() {
     let cluster = Cluster::start(1).await;
     let [intel, arm] =
-        ["e-mac-x64.zip", "e-mac-arm64.zip"].map(|name| format!("--file={}/{name}", write(&cluster, "out", &[(name, name)])));
+        ["e-mac-x64.zip", "e-mac-arm64.zip"].map(|name| format!("{}/{name}", write(&cluster, "out", &[(name, name)])));
     cluster
-        .run(&[
-            "release",
-            "create",
-            "2.0.0",
-            &intel,
-            &arm,
-            "--product=e",
-            "--new-product",
-            "--protocol=sparkle",
-            "--publish",
-            "--yes",
-        ])
+        .run(&["deploy", &intel, &arm, "--product=e", "--version=2.0.0", "--protocol=sparkle", "--stages=all=100", "--no-wait"])
         .await;
     fleet::catch_up(&cluster).await;
     for (client, has_arm) in [("E/1 Sparkle/2.8.1", false), ("E/1 Sparkle/2.10.0", true), ("E/1 Sparkle/1.27", false)] {

@@ -163,7 +163,7 @@ impl World {
     fn roll_back(&mut self, index: usize) -> &'static str {
         let (state, board) = (&self.cluster.state, self.releases[index].board);
         let bad = &state.catalog().releases()[&release_id(&self.releases[index].id)].body;
-        let plan = rollback::plan(state.catalog(), bad, &Options::default(), state.settings().cluster_version);
+        let plan = rollback::plan(state.catalog(), bad, &Options::default());
         let way_back = plan.way_back.expect("the first version is always on offer");
         println!("     {} goes back to {}", bad.id, way_back.target);
         let undone = way_back.releases;

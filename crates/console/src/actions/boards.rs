@@ -96,8 +96,8 @@ pub fn resume(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
 pub fn roll_back(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     let Version { releases, arguments, .. } = subject(cx, dialog, "Roll back")?;
     let options = super::rollback::options(cx, dialog, &releases);
-    let (catalog, cluster_version) = (&cx.view.catalog, cx.admin.write_version(cx.caller)?);
-    let plans = Vec::from_iter(releases.iter().map(|release| rollback::plan(catalog, release, &options, cluster_version)));
+    let catalog = &cx.view.catalog;
+    let plans = Vec::from_iter(releases.iter().map(|release| rollback::plan(catalog, release, &options)));
     let mut effects = Vec::new();
     for (release, plan) in releases.iter().zip(&plans) {
         effects.push(match &plan.way_back {

@@ -91,7 +91,7 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
     let (supersede, is_new) = (plan.superseded.is_some(), cx.product(product.as_str()).is_err());
     let file = |file: &Artifact| {
         let path = file.platform.iter().fold(file.name.clone(), |name, platform| format!("{name},platform={platform}"));
-        if publishes { format!(" {}", quoted(&path)) } else { flag("file", &path) }
+        format!(" {}", quoted(&path))
     };
     let files: String = artifacts.iter().map(file).collect();
     let flags = [
@@ -108,11 +108,8 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         MetricLimit::print_all(&wanted.metrics).iter().map(|limit| flag("metric", limit)).collect(),
     ]
     .concat();
-    let command_line = if publishes {
-        format!("tidegate deploy{files}{}{flags}{}", flag("version", version), switch("supersede", supersede))
-    } else {
-        format!("tidegate release create {}{files}{flags}{}", quoted(version), switch("new-product", is_new))
-    };
+    let switches = switch("supersede", supersede) + &switch("draft", wanted.draft);
+    let command_line = format!("tidegate deploy{files}{}{flags}{switches}", flag("version", version));
     let created = match plan.boards.len() {
         0 => format!("Release {} is created in cohort {}.", plan.release, plan.cohort),
         boards => format!("Each of {boards} boards gets a release of its own, such as {}.", plan.release),

@@ -14,7 +14,7 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     "Roll back".clone_into(&mut dialog.title);
     let release @ Release { id, product, .. } = &super::rollout::subject(cx, dialog)?.body;
     let options = options(cx, dialog, &[release]);
-    let plan = rollback::plan(&cx.view.catalog, release, &options, cx.admin.write_version(cx.caller)?);
+    let plan = rollback::plan(&cx.view.catalog, release, &options);
     let (verb, effect) = match &plan.way_back {
         Ok(way) => ("Roll back", effect(cx, release, way)),
         Err(refusal) if plan.command.is_none() => return Err(RequestError::field("to", "", refusal.to_string())),

@@ -71,11 +71,16 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
     let is_planned = matches!(verb, Verb::Publish { .. } | Verb::Promote { .. });
     let mut planned = is_planned.then(|| deployment::plan(cx, &Intent::Transition(own.clone()))).transpose()?;
     let mut command_line = format!("tidegate rollout {} {id}{flags} --expected-version {version} --reason REASON", dialog.name);
-    if let (Verb::Promote { to, .. }, Some(plan), None) = (&verb, &mut planned, cx.params.optional(DRAFT)) {
-        let publish = Transition::new(plan.release.clone(), Verb::Publish { supersede: false, insert_unphased: false });
-        let steps = plan.command.iter().flat_map(Command::parts).cloned().chain([Command::Transition(publish)]);
-        plan.command = Some(Command::Batch(steps.collect()));
+    if let (Verb::Promote { to, .. }, Some(plan)) = (&verb, &mut planned) {
         command_line = format!("tidegate promote {} --version {id} --to {to} --reason REASON", release.product);
+        // No command creates only the draft.
+        if cx.params.optional(DRAFT).is_some() {
+            command_line.clear();
+        } else {
+            let publish = Transition::new(plan.release.clone(), Verb::Publish { supersede: false, insert_unphased: false });
+            let steps = plan.command.iter().flat_map(Command::parts).cloned().chain([Command::Transition(publish)]);
+            plan.command = Some(Command::Batch(steps.collect()));
+        }
     }
     Ok(Some(Plan {
         verb: label,
@@ -159,7 +164,7 @@ fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
 }
 
 fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
-    let previous = graph::revert_to(&cx.view.catalog, release, cx.admin.write_version(cx.caller)?).ok();
+    let previous = graph::revert_to(&cx.view.catalog, release).ok();
     let label = previous.as_ref().map(|id| format!("Revert to {id}")).unwrap_or_default();
     let options: Vec<_> = previous.iter().map(|id| (id.as_str(), label.as_str())).chain([("", "Keep it")]).collect();
     let to = dialog.form.select("revert_to", "Devices that installed it", &options);
@@ -189,10 +194,7 @@ fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
         format!("The same bundle begins to roll out in cohort {to}.")
     };
     let effect = unproven(cx, release).iter().fold(effect, |effect, warning| format!("{effect} {warning}"));
-    let flags = flag("to", to.as_str())
-        + &flag("as", new_id.as_ref().map_or("", ReleaseId::as_str))
-        + &switch("keep-version", keep_version);
-    Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, flags))
+    Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, String::new()))
 }
 
 /// The warning for the source of a promotion.

@@ -173,7 +173,7 @@ fn the_limit_of_a_rollout_is_kept_in_a_draft_and_across_a_withdrawn_release() {
     assert!(cluster.plan(NewRelease { draft: true, ..new("3.0.0") }).unwrap().notices.contains(&kept));
     let bad = cluster.deploy(new("3.0.0")).release;
     let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
-    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options, cluster.version());
+    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options);
     cluster.run(rollback.command.unwrap()).unwrap();
     let notices = cluster.deploy(new("4.0.0")).notices;
     assert!(notices.contains(&kept) && notices.contains(&Notice::ContinuesBehind(running)), "{notices:?}");

@@ -110,6 +110,9 @@ pub struct Deploy {
     /// electron-builder or Tauri. Android OTA packages, .swu, .raucb and .mender files state their own version, boards and source build
     #[arg(required = true)]
     pub file: Vec<PathBuf>,
+    /// Do not upload the files: devices download the file from this URL, or several files from this directory
+    #[arg(long, value_name = "URL")]
+    pub url: Option<String>,
     #[command(flatten)]
     pub offer: super::release::Offer,
     /// Product ID; created if it does not exist
@@ -140,6 +143,12 @@ pub struct Deploy {
     /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
     #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
     pub time_based: bool,
+    /// Release ID; defaults to PRODUCT-VERSION
+    #[arg(long, value_name = "ID")]
+    pub id: Option<String>,
+    /// Only create the release; `rollout publish`, or the same command without --draft, starts its rollout
+    #[arg(long, conflicts_with_all = ["supersede", "max_wait"])]
+    pub draft: bool,
     /// Also withdraw the releases that are paused or only partly rolled out
     #[arg(long)]
     pub supersede: bool,

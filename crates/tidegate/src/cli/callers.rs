@@ -29,7 +29,7 @@ pub enum Token {
         #[arg(required_unless_present = "owner")]
         name: Option<String>,
         /// The owner, as in `cluster token list` or in the audit log
-        #[arg(long, alias = "person", value_name = "NAME", conflicts_with = "name")]
+        #[arg(long, value_name = "NAME", conflicts_with = "name")]
         owner: Option<String>,
     },
     /// List tokens, without their secrets
@@ -84,9 +84,6 @@ pub struct Login {
     /// The provider, if the cluster has several for people
     #[arg(long, value_name = "URL", conflicts_with = "jwt_file")]
     pub issuer: Option<String>,
-    /// CA certificates of the provider (PEM); needed only with nodes that are too old to forward the login
-    #[arg(long, value_name = "FILE", conflicts_with = "jwt_file")]
-    pub provider_ca: Option<PathBuf>,
     /// The login rule to use [default: the matching one with the highest role]
     #[arg(long, value_name = "NAME")]
     pub rule: Option<String>,

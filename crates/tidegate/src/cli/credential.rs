@@ -7,7 +7,6 @@ use clap::{ArgGroup, Args, Subcommand};
 #[derive(Debug, Subcommand)]
 pub enum Credential {
     /// Create a token with which new devices obtain a credential and a device key from the cluster
-    #[command(alias = "enroll")]
     Enrol {
         #[command(flatten)]
         batch: Batch,

@@ -8,9 +8,6 @@ use super::{RequestId, Yes};
 #[derive(Debug, Args)]
 pub struct Status {
     /// Show only this product
-    #[arg(id = "product_name", value_name = "PRODUCT", conflicts_with = "product")]
-    pub name: Option<String>,
-    #[arg(long, hide = true)]
     pub product: Option<String>,
 }
 
@@ -36,13 +33,9 @@ pub struct Promote {
 }
 
 #[derive(Debug, Args)]
-#[command(group = clap::ArgGroup::new("which_product").required(true))]
 pub struct Scope {
     /// Product ID
-    #[arg(id = "product_name", value_name = "PRODUCT", group = "which_product")]
-    pub name: Option<String>,
-    #[arg(long, hide = true, group = "which_product")]
-    pub product: Option<String>,
+    pub product: String,
     /// Only this cohort
     #[arg(long)]
     pub cohort: Option<String>,

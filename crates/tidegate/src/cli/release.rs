@@ -1,4 +1,4 @@
-//! Arguments of `release`.
+//! Arguments of `release`, and those with which `deploy` describes a release.
 
 use std::path::PathBuf;
 
@@ -6,14 +6,8 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use tidegate_model::{Span, Updater};
 
-use super::trust::Sign;
-use super::{RequestId, Yes};
-
 #[derive(Debug, Subcommand)]
 pub enum Release {
-    /// Create the bundle, release and policy of a new version atomically
-    #[command(hide = true)]
-    Create(Box<ReleaseCreate>),
     /// Delete old releases and their files, except those that devices run, must pass through or would roll back to
     Prune(Prune),
     /// Show or set the rule by which the cluster prunes a product's releases; by default it keeps all
@@ -107,77 +101,6 @@ pub struct Targets {
     /// Target only the devices in this file, or standard input with -: one key per line, or CSV with a `device` column
     #[arg(long, value_name = "FILE|-")]
     pub to_file: Option<PathBuf>,
-}
-
-#[derive(Debug, Args)]
-pub struct ReleaseCreate {
-    /// Version of the release, e.g. 1.3.0
-    #[arg(value_name = "VERSION")]
-    pub number: String,
-    /// Product ID; optional if there is only one
-    #[arg(long, value_name = "PRODUCT")]
-    pub product: Option<String>,
-    /// Also create the product, with the default cohort `stable`
-    #[arg(long, requires = "product")]
-    pub new_product: bool,
-    /// Target cohort; defaults to the product's default cohort
-    #[arg(long, value_name = "COHORT")]
-    pub cohort: Option<String>,
-    /// File that devices install, as `PATH[,platform=OS-ARCH][,board=NAME][,from=BUILD][,signature=PATH]`, or the output directory of electron-builder or Tauri
-    /// (repeatable); uploaded to the cluster unless --url is set
-    #[arg(long, value_name = "PATH", required_unless_present = "sha256", conflicts_with_all = ["sha256", "size"])]
-    pub file: Vec<PathBuf>,
-    #[command(flatten)]
-    pub offer: Offer,
-    /// External download URL, or that of the directory of several files; --file then only supplies the size and digests
-    #[arg(long, value_name = "URL", required_unless_present = "file")]
-    pub url: Option<String>,
-    /// SHA-256 of the file at --url, instead of --file
-    #[arg(long, value_name = "HEX", requires = "size")]
-    pub sha256: Option<String>,
-    /// Size of the file at --url
-    #[arg(long, value_name = "BYTES", requires = "sha256")]
-    pub size: Option<u64>,
-    /// Rollout stages with cumulative percentages, e.g. canary=1,pilot=10,broad=100; defaults to the cohort's default policy, or else
-    /// the built-in policy if --bake or --to is set, or else all devices at once
-    #[arg(long, value_name = "NAME=PERCENT,...")]
-    pub stages: Option<String>,
-    /// Time to observe devices before the rollout widens automatically, e.g. 24h; without it, use `rollout advance`
-    #[arg(long, value_name = "DURATION")]
-    pub bake: Option<String>,
-    /// Pause the rollout if the failure rate exceeds this percentage; requires --bake
-    #[arg(long, value_name = "PERCENT", requires = "bake")]
-    pub max_failure_percent: Option<String>,
-    /// Device reports required to pass a stage and to apply --max-failure-percent; by default sized to the fleet
-    #[arg(long, value_name = "N", requires = "bake")]
-    pub min_sample: Option<u32>,
-    /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
-    #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
-    pub time_based: bool,
-    #[command(flatten)]
-    pub targets: Targets,
-    /// Release ID; defaults to PRODUCT-VERSION
-    #[arg(long, value_name = "ID")]
-    pub id: Option<String>,
-    #[command(flatten)]
-    pub deltas: Deltas,
-    #[command(flatten)]
-    pub signing: Sign,
-    /// Also publish the release
-    #[arg(long)]
-    pub publish: bool,
-    /// Also withdraw the releases that are only partly rolled out
-    #[arg(long, requires = "publish")]
-    pub supersede: bool,
-    #[command(flatten)]
-    pub terms: Terms,
-    #[command(flatten)]
-    pub yes: Yes,
-    /// Print the equivalent manifest without uploading or changing anything
-    #[arg(long, conflicts_with = "publish")]
-    pub dry_run: bool,
-    #[command(flatten)]
-    pub request: RequestId,
 }
 
 /// The terms of a new release besides its stages: its rollback, its limits, and whether it is a hotfix of an older version.

@@ -23,16 +23,14 @@ pub enum Rollout {
         #[command(flatten)]
         repeat: IfNeeded,
     },
-    /// Pause a rollout: stop offering the release until it is resumed
-    #[command(hide = true)]
+    /// Pause exactly one release: stop offering it until it is resumed
     Pause {
         #[command(flatten)]
         on: TransitionArgs,
         #[command(flatten)]
         repeat: IfNeeded,
     },
-    /// Resume a paused rollout
-    #[command(hide = true)]
+    /// Resume exactly one paused release
     Resume {
         #[command(flatten)]
         on: TransitionArgs,
@@ -60,15 +58,6 @@ pub enum Rollout {
         /// Stop treating it as a required release
         #[arg(long)]
         open_barrier: bool,
-    },
-    /// Withdraw a release, and optionally revert its devices to the previous one
-    #[command(hide = true)]
-    Undo {
-        #[command(flatten)]
-        on: TransitionArgs,
-        /// Revert devices that installed it to the previous release
-        #[arg(long)]
-        revert: bool,
     },
     /// Complete a rollout: offer the release to the entire cohort
     Complete {
@@ -123,21 +112,6 @@ pub enum Rollout {
         /// Device key
         #[arg(long)]
         device: String,
-    },
-    /// Create a release of the same bundle in another cohort
-    #[command(hide = true)]
-    Promote {
-        #[command(flatten)]
-        on: TransitionArgs,
-        /// Target cohort
-        #[arg(long)]
-        to: String,
-        /// ID of the new release
-        #[arg(long = "as")]
-        new_id: Option<String>,
-        /// Keep a whole-number version instead of taking the next one; other versions are always kept
-        #[arg(long)]
-        keep_version: bool,
     },
     /// List active and paused rollouts
     List {
@@ -195,12 +169,8 @@ impl Rollout {
             List { .. } => None,
             Ramp { release, .. } | Wait { release, .. } | Status { release } | Watch { release } => Some(release),
             Outcomes { release, .. } | Replay { release, .. } => Some(release),
-            Publish { on, .. } | Pause { on, .. } | Resume { on, .. } | Withdraw { on, .. } | Undo { on, .. } => {
-                Some(&on.release)
-            }
-            Complete { on, .. } | Advance { on, .. } | Approve { on, .. } | Clear { on, .. } | Promote { on, .. } => {
-                Some(&on.release)
-            }
+            Publish { on, .. } | Pause { on, .. } | Resume { on, .. } | Withdraw { on, .. } => Some(&on.release),
+            Complete { on, .. } | Advance { on, .. } | Approve { on, .. } | Clear { on, .. } => Some(&on.release),
             Disable(on) | Enable(on) | Discard(on) => Some(&on.release),
         }
     }

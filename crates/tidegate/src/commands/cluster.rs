@@ -256,7 +256,6 @@ async fn verify(client: &Client, output: Output) -> Outcome {
 /// The fleet digest with its log index, or why there is none.
 fn fleet_state(node: &admin::NodeDigest) -> String {
     match (node.fleet_digest.as_str(), node.fleet_error.as_str()) {
-        ("", "") => "not compared: an older build ran the comparison".to_owned(),
         ("", error) => format!("not compared: {error}"),
         (digest, _) => format!("{digest} at {}", node.fleet_index),
     }

@@ -1,4 +1,4 @@
-//! `deploy`: `release create --publish`, followed by a wait until the targets run the release.
+//! `deploy`: creates and publishes a release, and waits until the targets run it.
 
 mod absent;
 mod boards;
@@ -13,12 +13,11 @@ use tidegate_planning::holds;
 use tidegate_planning::wait::was_gate_skipped;
 
 use super::release::targets::NAMES_MAX;
-use super::release::{Caller, Created, create, images, inputs};
+use super::release::{Attempt, Created, create, images, inputs};
 use super::rollout::wait;
 use super::{change, which};
 use crate::cli::Output;
 use crate::cli::bundle::Deploy;
-use crate::cli::release::ReleaseCreate;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, text};
 use crate::time;
@@ -27,37 +26,13 @@ use crate::time;
 pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outcome {
     let mut timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let inputs = inputs::find(&arguments.file, arguments.number.as_deref())?;
-    let release = ReleaseCreate {
-        number: arguments.number.clone().map_or_else(|| images::version(&inputs), Ok)?,
-        offer: arguments.offer.clone(),
-        product: Some(arguments.product.clone()),
-        new_product: false,
-        cohort: arguments.cohort.clone(),
-        file: arguments.file.clone(),
-        url: None,
-        sha256: None,
-        size: None,
-        stages: arguments.stages.clone(),
-        bake: arguments.bake.clone(),
-        max_failure_percent: arguments.max_failure_percent.clone(),
-        min_sample: arguments.min_sample,
-        time_based: arguments.time_based,
-        targets: arguments.targets.clone(),
-        id: None,
-        deltas: arguments.deltas,
-        signing: arguments.signing.clone(),
-        publish: true,
-        supersede: arguments.supersede,
-        terms: arguments.terms.clone(),
-        yes: arguments.yes.clone(),
-        dry_run: arguments.dry_run,
-        request: arguments.request.clone(),
-    };
-    let mut caller = Caller::Deploy;
+    let version = arguments.number.clone().map_or_else(|| images::version(&inputs), Ok)?;
+    let waits = !arguments.no_wait && !arguments.draft;
+    let mut attempt = Attempt::First;
     // Many boards take several proposals.
     let created = loop {
-        match create(client, output, (&release, &inputs), caller).await {
-            Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => {
+        match create(client, output, (arguments, &version, &inputs), attempt).await {
+            Err(Failure::AwaitsReview(id, message)) if waits => {
                 note(format!("{message}; waiting (it stays open if this command ends)"));
                 let started = Instant::now();
                 tokio::select! {
@@ -65,12 +40,12 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
                     () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => return Err(Failure::AwaitsReview(id, message)),
                 }
                 note(format!("change {id} was approved and executed; continuing with that release"));
-                (timeout, caller) = (timeout.map(|timeout| timeout.saturating_sub(started.elapsed())), Caller::ApprovedDeploy);
+                (timeout, attempt) = (timeout.map(|timeout| timeout.saturating_sub(started.elapsed())), Attempt::AfterApproval);
             }
             created => break created?,
         }
     };
-    if arguments.dry_run || arguments.no_wait {
+    if arguments.dry_run || !waits {
         return created.require_all_boards();
     }
     if let Ok(product) = ProductId::new(&arguments.product)

@@ -10,7 +10,6 @@ use tidegate_client::admin::v1::Member;
 use tidegate_client::admin::v1::RolloutSummary;
 use tidegate_client::{Client, Consistency, Endpoint, Options};
 use tidegate_controller::status::Cause;
-use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
 use tidegate_model::ReleaseId;
 use tidegate_model::{Hold, ObjectKind, ProductId, StoredBody as _, Timestamp, TokenTerms};
@@ -60,9 +59,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(client.clones().await.unwrap_or_default().iter().map(of_clone));
             findings.extend(freezes(client).await);
             findings.extend(held_rollouts(client).await);
-            if status.cluster_version >= FLEET_LIMITS {
-                findings.extend(quotas(client).await);
-            }
+            findings.extend(quotas(client).await);
             // Without a quorum, this read would wait for its timeout.
             let reachable = nodes.iter().filter(|node| node.status.is_ok()).count();
             if reachable * 2 > nodes.len() && status.leader.is_some() {
@@ -147,7 +144,7 @@ async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
             Ok(None) => return Vec::new(),
             Err(error) => {
                 let found = format!("cannot check the storage of node {}: {error}", member.id);
-                findings.push(Finding::warning("files", found, "older builds lack this check: tidegate explain upgrade"));
+                findings.push(Finding::warning("files", found, "read the log of that node"));
             }
         }
     }
@@ -219,7 +216,7 @@ async fn quotas(client: &Client) -> Vec<Finding> {
     products.iter().filter_map(of_quota).collect()
 }
 
-/// Asks each of these members. An older build has none to report.
+/// Asks each of these members.
 pub async fn failing_tasks(client: &Client, members: impl Iterator<Item = &Member>) -> Vec<Finding> {
     let ask = async |member: &Member| {
         let failures = timeout(CONNECT_TIMEOUT, client_of(client, member).ok()?.task_failures()).await.ok()?.ok()?;

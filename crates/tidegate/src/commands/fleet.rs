@@ -2,7 +2,6 @@
 
 use tidegate_client::admin::v1::{GetFleetUsageResponse, ProductUsage, Shedding};
 use tidegate_client::{Client, Consistency};
-use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
 use tidegate_model::SettingsChange;
 use tidegate_model::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Invalid, ProductId, Retention, Span};
@@ -76,18 +75,10 @@ fn size(bytes: u64, output: Output) -> Value {
 }
 
 fn warn(response: &GetFleetUsageResponse) {
-    if response.cluster_version < FLEET_LIMITS {
-        note(format!("warning: {}", too_old(response)));
-        return;
-    }
     for finding in response.products.iter().filter_map(of_quota) {
         note(format!("warning: {}", finding.found));
         note(format!("  what to do: {}", finding.advice));
     }
-}
-
-fn too_old(response: &GetFleetUsageResponse) -> String {
-    format!("fleet limits need cluster version {FLEET_LIMITS}, and the cluster has {}", response.cluster_version)
 }
 
 async fn limits(client: &Client, output: Output, arguments: &Limits) -> Outcome {
@@ -133,9 +124,6 @@ async fn change(client: &Client, arguments: &Limits) -> Outcome {
     loop {
         attempts += 1;
         let current = read(client, arguments.product.as_deref()).await?;
-        if current.cluster_version < FLEET_LIMITS {
-            return Err(Failure::Refused(format!("CLUSTER_TOO_OLD: {}", too_old(&current))));
-        }
         let (before, inherited) = match current.products.first().filter(|_| product.is_some()) {
             Some(usage) => (usage.overrides, current.default_limits.unwrap_or_default().into()),
             None => (current.default_overrides, FleetLimits::default()),

@@ -52,8 +52,7 @@ pub async fn unfreeze(client: &Client, output: Output, scope: &Scope) -> Outcome
 }
 
 async fn resolve(client: &Client, scope: &Scope) -> Outcome<(ProductId, Option<CohortId>)> {
-    let product = ProductId::new(scope.name.as_deref().or(scope.product.as_deref()).unwrap_or_default())
-        .map_err(Failure::flag("PRODUCT"))?;
+    let product = ProductId::new(&scope.product).map_err(Failure::flag("PRODUCT"))?;
     lookup::get::<Product>(client, &ObjectRef::Product(product.clone())).await?;
     Ok((product, flags::optional("--cohort", scope.cohort.as_deref(), CohortId::new)?))
 }

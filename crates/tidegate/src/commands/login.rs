@@ -1,14 +1,11 @@
 //! `login` and `logout`.
 
-use std::time::Duration;
-
 use anyhow::Context as _;
 use tidegate_client::Client;
-use tidegate_client::admin::v1::{LoginRequest, Provider};
+use tidegate_client::admin::v1::LoginRequest;
 use tidegate_model::{TokenGrant, TrustChange};
 use tidegate_oidc::Error;
 use tidegate_platform::tls::host_of;
-use tidegate_platform::{Platform, causes};
 
 use crate::cli::Global;
 use crate::cli::callers::Login;
@@ -16,8 +13,6 @@ use crate::contexts::{self, Context};
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{connect, files};
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Obtains a token, and saves it in a file, or in a context that becomes the current one.
 pub async fn login(flags: &Global, arguments: &Login) -> Outcome {
@@ -70,8 +65,7 @@ async fn ask_provider(client: &Client, arguments: &Login) -> Outcome<String> {
     };
     let show = |url: &str, code: &str| note(format!("open {url} in a browser, and confirm the code {code}"));
     let send = |form: Vec<u8>| async move {
-        match client.forward_device_flow(&provider.issuer, form.clone()).await {
-            Err(error) if error.code() == "UNIMPLEMENTED" => post_directly(provider, arguments, &form).await,
+        match client.forward_device_flow(&provider.issuer, form).await {
             Err(tidegate_client::Error::Refused(refusal)) if refusal.code == "LOGIN_REFUSED" => {
                 Err(Error::Refused(refusal.message))
             }
@@ -79,19 +73,6 @@ async fn ask_provider(client: &Client, arguments: &Login) -> Outcome<String> {
         }
     };
     Ok(tidegate_oidc::device_flow(send, (&provider.client_id, &provider.scopes), show).await.map_err(anyhow::Error::new)?)
-}
-
-/// For nodes that are too old to forward the request.
-async fn post_directly(provider: &Provider, arguments: &Login, form: &[u8]) -> Result<(u16, Vec<u8>), Error> {
-    let config = tidegate_http::Config { ca: arguments.provider_ca.clone(), ..tidegate_http::Config::new(CONNECT_TIMEOUT) };
-    let http = tidegate_http::Client::new(config, &Platform::system()).map_err(|error| Error::Refused(causes(&error)))?;
-    let own = tidegate_oidc::Provider {
-        issuer: provider.issuer.clone(),
-        client_id: Some(provider.client_id.clone()),
-        scopes: provider.scopes.split_whitespace().map(str::to_owned).collect(),
-        ..Default::default()
-    };
-    tidegate_oidc::post_device_form(&http, &own, &tidegate_oidc::discover(&http, &own.issuer).await?, form).await
 }
 
 /// Revokes and deletes the saved token, or else the login's token in `--token-file`.

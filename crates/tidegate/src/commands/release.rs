@@ -1,4 +1,4 @@
-//! `release create`: uploads the files, and has the cluster plan and create the release.
+//! Creates the release of a `deploy`: uploads the files, and has the cluster plan and write it.
 
 mod artifacts;
 pub mod boards;
@@ -12,7 +12,6 @@ pub mod targets;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::Client;
 use tidegate_client::admin::v1::{BoardRelease, DeployAction, DeployNotice};
-use tidegate_machine::settings::{OS_IMAGES, PROTOCOLS};
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
     Bundle, BundleId, CohortId, Document, MaxUnavailable, MetricLimit, ObjectKind, ObjectRef, Product, ProductId, Protocol,
@@ -28,7 +27,8 @@ use self::inputs::Input;
 use self::operation::Planned;
 use super::{apply, deltas, rollout, sign, upload};
 use crate::cli::Output;
-use crate::cli::release::{Release, ReleaseCreate};
+use crate::cli::bundle::Deploy;
+use crate::cli::release::Release;
 use crate::cli::trust::Sign;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, print_text};
@@ -42,24 +42,17 @@ const UPLOADS_IN_FLIGHT_MAX: usize = 4;
 /// Runs a release command.
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
     match command {
-        Release::Create(arguments) => {
-            let inputs = inputs::find(&arguments.file, Some(&arguments.number))?;
-            create(client, output, (arguments, &inputs), Caller::ReleaseCreate).await?.require_all_boards()
-        }
         Release::Prune(arguments) => retention::prune(client, output, arguments).await,
         Release::Retention(arguments) => retention::retention(client, output, arguments).await,
     }
 }
 
-/// The command that creates a release; their defaults differ.
+/// Which run of a `deploy` this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Caller {
-    /// Stages are manual without `--bake`, and there are none without a policy flag.
-    ReleaseCreate,
-    /// Stages are always gated and automatic, and a missing product is created.
-    Deploy,
-    /// Like `Deploy`, continuing after an approval has executed its write.
-    ApprovedDeploy,
+pub enum Attempt {
+    First,
+    /// An approval has executed the write of an earlier one.
+    AfterApproval,
 }
 
 /// A release that was created, or already existed.
@@ -80,34 +73,28 @@ pub struct Created {
 pub async fn create(
     client: &Client,
     output: Output,
-    (arguments, inputs): (&ReleaseCreate, &[Input]),
-    caller: Caller,
+    (arguments, version, inputs): (&Deploy, &str, &[Input]),
+    attempt: Attempt,
 ) -> Outcome<Created> {
-    let mut target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref()).await?;
-    if caller == Caller::ReleaseCreate && !arguments.new_product {
-        require_product(client, &target).await?;
-    }
+    let mut target = target(client, Some(&arguments.product), arguments.cohort.as_deref()).await?;
     target.protocols.extend(arguments.offer.protocols.iter().filter_map(|updater| updater.protocol()));
     if target.is_new
-        && !arguments.new_product
         && let Some(near) = similar_product(client, &target.product).await
     {
         note(format!("warning: creating product {}; did you mean {near}?", target.product));
     }
-    images::warn(inputs, arguments.number.trim());
-    let mut contents = artifacts::read(arguments, inputs, &target.protocols)?;
-    if inputs.iter().any(|input| input.image.is_some()) && lookup::cluster_version(client).await? < OS_IMAGES {
-        contents.drop_metadata(inputs)?;
-    }
+    images::warn(inputs, version.trim());
+    let contents = artifacts::read(inputs, (arguments.url.as_deref(), version.trim()), &target.protocols)?;
     if arguments.signing.sign.is_none() && !arguments.signing.signers.commands.is_empty() {
         return Err(Failure::usage("--signer: needs --sign DIR, for the product's root.json"));
     }
-    let mut wanted = wanted(arguments, caller, &target, &contents)?;
+    let mut wanted = wanted(arguments, version, &target, &contents)?;
     wanted.protocols = protocols::to_enable(client, &target, &arguments.offer.protocols, inputs).await?;
     if wanted.cohort.is_none() {
         wanted.cohort = protocols::cohort_of_channel(client, &target, inputs).await?;
     }
-    let mut job = Job { client, output, arguments, caller, target, contents, shown: Vec::new(), is_confirmed: arguments.yes.yes };
+    let mut job =
+        Job { client, output, arguments, version, attempt, target, contents, shown: Vec::new(), is_confirmed: arguments.yes.yes };
     let mut all: Option<Created> = None;
     let requests = boards::requests(&wanted);
     let count = requests.len();
@@ -115,7 +102,7 @@ pub async fn create(
         && count > 1
     {
         let files = Vec::from_iter(files_by_board(&wanted.artifacts).into_values().flatten());
-        sign::require_room(client, &Signer::open(&wanted.product, directory, signers)?, arguments.number.trim(), &files).await?;
+        sign::require_room(client, &Signer::open(&wanted.product, directory, signers)?, version.trim(), &files).await?;
     }
     for (index, request) in requests.into_iter().enumerate() {
         let mut created = job.run(request).await.inspect_err(|failure| {
@@ -146,8 +133,9 @@ pub async fn create(
 struct Job<'a> {
     client: &'a Client,
     output: Output,
-    arguments: &'a ReleaseCreate,
-    caller: Caller,
+    arguments: &'a Deploy,
+    version: &'a str,
+    attempt: Attempt,
     target: Target,
     contents: Contents,
     shown: Vec<DeployNotice>,
@@ -156,16 +144,16 @@ struct Job<'a> {
 
 impl Job<'_> {
     async fn run(&mut self, mut wanted: NewRelease) -> Outcome<Created> {
-        let Self { client, output, arguments, caller, .. } = *self;
+        let Self { client, output, arguments, attempt, .. } = *self;
         // The dry run refuses a release before its files are signed and uploaded.
         let mut preview = operation::preview(client, &wanted.clone().into(), arguments.signing.sign.is_some()).await?;
         let (is_kept, is_one) = (preview.plan.action() == DeployAction::Keep, preview.plan.boards.is_empty());
         preview.plan.notices.retain(|it| it.code == BOARD_SKIPPED || self.shown.iter().all(|shown| shown.code != it.code));
-        if caller != Caller::ApprovedDeploy {
+        if attempt == Attempt::First {
             preview.print_notices(&[]);
         }
         self.shown.extend(preview.plan.notices.iter().cloned());
-        if is_one && !is_kept && (!wanted.manual || !wanted.selector.is_everybody()) {
+        if is_one && !is_kept {
             preview.print_preview();
         }
         let documents = preview.plan.documents.drain(..).map(Document::try_from);
@@ -195,11 +183,11 @@ impl Job<'_> {
         done.print_notices(&preview.plan.notices);
         if !is_kept || !documents.is_empty() {
             apply::report(output, &done.written, false);
-        } else if caller != Caller::ApprovedDeploy || output != Output::Table {
+        } else if attempt == Attempt::First || output != Output::Table {
             apply::print_effects(output, &done.written, false);
         }
         let created = Created::of(done)?;
-        print_next_step(client, &created, preview.plan.action(), arguments, caller).await;
+        print_next_step(client, &created, preview.plan.action(), arguments, attempt).await;
         Ok(created)
     }
 
@@ -228,7 +216,7 @@ impl Job<'_> {
         let Self { client, arguments, target, contents, .. } = self;
         if let Sign { sign: Some(directory), signers } = &arguments.signing {
             let signer = Signer::open(&target.product, directory, signers)?;
-            let typed = tidegate_planning::release::version(target.scheme, &arguments.number)?;
+            let typed = tidegate_planning::release::version(target.scheme, self.version)?;
             let stored = bundles.iter().find_map(|bundle| bundle.version.clone());
             let version = stored.filter(|stored| target.scheme.is_same(stored.as_str(), typed.as_str())).unwrap_or(typed);
             // The cluster has planned the bundles, and must not choose what is signed.
@@ -277,7 +265,7 @@ impl Created {
 }
 
 /// The request that the flags stand for.
-fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: &Contents) -> Outcome<NewRelease> {
+fn wanted(arguments: &Deploy, version: &str, target: &Target, contents: &Contents) -> Outcome<NewRelease> {
     let percent = |text: &str| flags::percent("--max-failure-percent", text.trim_end_matches(['%', ' ']));
     let max_unavailable = arguments.terms.max_unavailable.as_deref();
     Ok(NewRelease {
@@ -290,10 +278,8 @@ fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: 
         time_based: arguments.time_based,
         supersede: arguments.supersede,
         insert_unphased: arguments.terms.insert_unphased,
-        draft: !arguments.publish,
+        draft: arguments.draft,
         id: flags::optional("--id", arguments.id.as_deref(), ReleaseId::new)?,
-        new_product: arguments.new_product,
-        manual: caller == Caller::ReleaseCreate,
         auto_rollback: arguments.terms.auto_rollback,
         trust_anonymous_reports: arguments.terms.trust_anonymous_reports,
         no_rollback: arguments.terms.no_rollback.clone(),
@@ -303,7 +289,7 @@ fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: 
         ask: arguments.offer.ask,
         deadline: arguments.offer.deadline.as_deref().map(|text| time::parse_instant("deadline", text)).transpose()?,
         replaces: arguments.offer.replaces.iter().cloned().collect(),
-        ..NewRelease::new(target.product.clone(), &arguments.number, contents.artifacts.clone())
+        ..NewRelease::new(target.product.clone(), version, contents.artifacts.clone())
     })
 }
 
@@ -325,14 +311,14 @@ fn print_dry_run(preview: &Planned, documents: &[Document], contents: &Contents)
     }
 }
 
-async fn print_next_step(client: &Client, created: &Created, action: DeployAction, arguments: &ReleaseCreate, caller: Caller) {
+async fn print_next_step(client: &Client, created: &Created, action: DeployAction, arguments: &Deploy, attempt: Attempt) {
     let Created { release, selector, .. } = created;
     match action {
         DeployAction::Draft => note(format!("created a draft; to publish it: tidegate rollout publish {release}")),
-        DeployAction::Keep if caller == Caller::ApprovedDeploy => {
+        DeployAction::Keep if attempt == Attempt::AfterApproval => {
             note(rollout::reach_summary_for(client, release, selector).await)
         }
-        DeployAction::Publish | DeployAction::Widen if arguments.publish => {
+        DeployAction::Publish | DeployAction::Widen if !arguments.draft => {
             note(match action {
                 DeployAction::Widen => rollout::reach_summary_for(client, release, selector).await,
                 _ => rollout::reach_summary(client, release).await,
@@ -354,7 +340,7 @@ pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>
             .ok_or_else(|| Failure::usage(format!("--cohort: required, because product {id} has no default cohort")))?,
     };
     // A product that lists no protocols may be served over any of them.
-    if target.protocols.is_empty() && lookup::cluster_version(client).await.is_ok_and(|version| version >= PROTOCOLS) {
+    if target.protocols.is_empty() {
         target.protocols = Protocol::ALL.into();
     }
     Ok(target)
@@ -372,5 +358,7 @@ pub async fn require_product(client: &Client, Target { product, is_new, .. }: &T
         return Ok(());
     }
     let nearest = similar_product(client, product).await.map(|near| format!("did you mean {near}? ")).unwrap_or_default();
-    Err(Failure::Refused(format!("NOT_FOUND: --product: product {product} does not exist; {nearest}--new-product creates it")))
+    Err(Failure::Refused(format!(
+        "NOT_FOUND: --product: product {product} does not exist; {nearest}`tidegate deploy` creates it"
+    )))
 }

@@ -8,16 +8,17 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt as _, stream};
+use tidegate_client::Client;
 use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
-use tidegate_client::{Client, Error};
 use tidegate_model::continuous::successors;
 use tidegate_model::{Release, ReleaseId, RolloutState, Span};
 use tidegate_planning::plural;
 
 use self::printer::Printer;
 use self::progress::Progress;
+use super::release::operation::failure;
 use super::rollout::wait;
-use super::{change, release, which};
+use super::{change, which};
 use crate::cli::Output;
 use crate::cli::rollback::Rollback;
 use crate::confirm;
@@ -231,13 +232,6 @@ async fn dry_run(client: &Client, request: &RollbackRequest, count_devices: bool
     let mut request = request.clone();
     (request.dry_run, request.count_devices) = (true, count_devices);
     client.rollback(request, &client.request_id()).await.map_err(failure)
-}
-
-fn failure(error: Error) -> Failure {
-    if error.code() == "UNIMPLEMENTED" {
-        return Failure::Refused(format!("{error}\n  until all nodes are upgraded: tidegate rollout withdraw RELEASE --revert"));
-    }
-    release::operation::failure(error)
 }
 
 /// Waits until no device is expected to go back any more, also through an outage of the cluster. `last` gets each count, and

@@ -10,13 +10,13 @@ pub mod wait;
 
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
+use tidegate_client::{Client, Consistency, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_controller::status::Cause;
 use tidegate_machine::Impact;
 use tidegate_machine::rollback::Refusal;
 use tidegate_model::{
-    CatalogChange, CohortId, Command, DeviceKey, ObjectKind, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState,
-    Selector, StoredBody as _, Transition, Verb,
+    CatalogChange, Command, DeviceKey, ObjectKind, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, Selector,
+    StoredBody as _, Transition, Verb,
 };
 use tidegate_planning::deployment::Intent;
 use tidegate_planning::reach::{self, Reach};
@@ -57,9 +57,7 @@ async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome
             return wait(client, output, &id(release)?, until, max_wait.as_deref()).await;
         }
         Rollout::Ramp { release, bake, request } => return ramp::ramp(client, output, &id(release)?, bake, request).await,
-        Rollout::Undo { on, revert } | Rollout::Withdraw { on, revert: revert @ true, .. } => {
-            return undo(client, output, on, *revert).await;
-        }
+        Rollout::Withdraw { on, revert: true, .. } => return revert(client, output, on).await,
         Rollout::Replay { release, policy } => return replay(client, output, &id(release)?, policy.as_deref()).await,
         Rollout::Publish { on, supersede, insert_unphased, .. } => {
             (on, Verb::Publish { supersede: *supersede, insert_unphased: *insert_unphased })
@@ -84,11 +82,6 @@ async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome
         Rollout::Clear { on, device } => {
             let device = DeviceKey::new(device).map_err(Failure::flag("--device"))?;
             (on, Verb::Clear { device })
-        }
-        Rollout::Promote { on, to, new_id, keep_version } => {
-            let to = CohortId::new(to).map_err(Failure::flag("--to"))?;
-            let new_id = flags::optional("--as", new_id.as_deref(), ReleaseId::new)?;
-            (on, Verb::Promote { to, new_id, keep_version: *keep_version })
         }
     };
     change(client, output, command, on, verb).await
@@ -116,24 +109,9 @@ async fn change(client: &Client, output: Output, command: &Rollout, on: &Transit
             };
             return Err(Failure::Refused(format!("{}\n  {hint}", Failure::from(error))));
         }
-        Err(error) if let (Verb::Promote { to, .. }, "ALREADY_EXISTS") = (&transition.verb, error.code()) => {
-            return Err(Failure::Refused(format!("{error}\n  {}", promotion_hint(client, &transition.release, to).await?)));
-        }
         Err(error) => return Err(error.into()),
     }
     Ok(())
-}
-
-/// What to do if the ID or version of a promoted copy is taken.
-async fn promotion_hint(client: &Client, source: &ReleaseId, to: &CohortId) -> Outcome<String> {
-    let source = lookup::release(client, source).await?;
-    let (catalog, _) = lookup::catalog(client, &source.product).await?;
-    let copy = catalog.releases().values().map(|it| &it.body).find(|it| it.cohort == *to && it.bundle == source.bundle);
-    Ok(match copy {
-        Some(copy) if copy.linked => format!("it has been promoted already; see `tidegate rollout status {}`", copy.id),
-        Some(copy) => format!("it has been promoted already; to publish the draft: tidegate rollout publish {}", copy.id),
-        None => "that release has another bundle; choose an ID with --as".to_owned(),
-    })
 }
 
 /// The states in which a command with `--if-needed` has nothing to do. A repeated `publish` does not resume a paused rollout.
@@ -182,18 +160,16 @@ async fn describe_revert(client: &Client, release: &ReleaseId) {
     }
 }
 
-/// Publishes and promotes with the release operation, and sends other verbs as they are. The inner error is the cluster's.
+/// Publishes with the release operation, and sends other verbs as they are. The inner error is the cluster's.
 async fn submit(client: &Client, transition: &Transition, request: &cli::RequestId) -> Outcome<Result<Moved, Error>> {
-    let state = match transition.verb {
-        Verb::Publish { .. } => RolloutState::Active,
-        Verb::Promote { .. } => lookup::release(client, &transition.release).await?.rollout.state,
-        _ => return Ok(client.transition(transition, &request_id(client, request)?).await.map_err(flags::with_flag_names)),
-    };
+    if !matches!(transition.verb, Verb::Publish { .. }) {
+        return Ok(client.transition(transition, &request_id(client, request)?).await.map_err(flags::with_flag_names));
+    }
     let planned = operation::commit(client, &Intent::Transition(transition.clone()), request).await?;
     Ok(planned.map_err(flags::with_flag_names).map(|planned| {
         planned.print_notices(&[]);
         let own = planned.written.objects.iter().find(|outcome| outcome.object == ObjectRef::Release(transition.release.clone()));
-        Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(state), written: planned.written }
+        Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(RolloutState::Active), written: planned.written }
     }))
 }
 
@@ -206,13 +182,6 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
         Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
         Verb::Withdraw { .. } => describe_revert(client, &transition.release).await,
         Verb::Disable => note(format!("disabled: no device is offered {}, not even by a revert", transition.release)),
-        Verb::Promote { .. } => {
-            for outcome in &moved.written.objects {
-                if let (ObjectRef::Release(id), Effect::Created) = (&outcome.object, outcome.effect) {
-                    note(format!("created a draft; to publish it: tidegate rollout publish {id}"));
-                }
-            }
-        }
         Verb::Approve { device: None, .. } => {
             let progress = fetch_status(client, &transition.release).await.and_then(|status| status.progress);
             progress.unwrap_or_default().waits.iter().for_each(note);
@@ -221,13 +190,13 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
     }
 }
 
-/// Withdraws a release and optionally reverts its devices to the previous one. Repeating it keeps the options of the withdrawal.
-async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool) -> Outcome {
+/// Withdraws a release and reverts its devices to the previous one. Repeating it keeps the options of the withdrawal.
+async fn revert(client: &Client, output: Output, on: &TransitionArgs) -> Outcome {
     let (release, moved) = current(client, &id(&on.release)?).await?;
     let rollout = &release.rollout;
-    let target = if revert { revert_target(client, &release).await?.map(Some) } else { Ok(rollout.revert_to.clone()) };
+    let target = revert_target(client, &release).await?;
     // The stop does not depend on a way back.
-    let (revert_to, lacks_target) = (target.clone().unwrap_or_default(), target.is_err());
+    let (revert_to, lacks_target) = (target.clone().ok(), target.is_err());
     let is_reverted = rollout.revert_to == revert_to && rollout.revert_share == Ppm::EVERYBODY;
     let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
     let is_withdrawn = rollout.state == RolloutState::RolledBack;
@@ -236,10 +205,10 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
         Transition { release: release.id.clone(), expected_version: on.expected_version, reason: on.reason.clone(), verb };
     if is_withdrawn && is_expected && lacks_target {
         report(output, &release.id, &moved, None);
-    } else if is_withdrawn && is_expected && (!revert || is_reverted) {
+    } else if is_withdrawn && is_expected && is_reverted {
         report_unchanged(client, output, &release, &moved).await;
         // The devices that the first request missed are still waiting.
-        if revert && let Ok(written) = client.batch(&[Command::Transition(transition)], &client.request_id(), Run::Dry).await {
+        if let Ok(written) = client.batch(&[Command::Transition(transition)], &client.request_id(), Run::Dry).await {
             apply::warn(&written);
         }
     } else {
@@ -264,7 +233,7 @@ async fn revert_target(client: &Client, withdrawn: &Release) -> Outcome<Result<R
     for mark in client.list(ObjectKind::Attestation, Some(&withdrawn.product), Consistency::Linearizable).await?.value {
         catalog.apply(&CatalogChange::Put(mark));
     }
-    Ok(graph::revert_to(&catalog, withdrawn, lookup::cluster_version(client).await?))
+    Ok(graph::revert_to(&catalog, withdrawn))
 }
 
 /// Describes which devices a release is offered to now.

@@ -46,7 +46,7 @@ struct Report {
 }
 
 pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outcome {
-    let named = flags::optional("PRODUCT", arguments.name.as_deref().or(arguments.product.as_deref()), ProductId::new)?;
+    let named = flags::optional("PRODUCT", arguments.product.as_deref(), ProductId::new)?;
     let products = match &named {
         Some(one) => vec![one.clone()],
         None => lookup::list::<Product>(client, ObjectKind::Product, None).await?.into_iter().map(|product| product.id).collect(),

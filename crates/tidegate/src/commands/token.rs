@@ -113,10 +113,7 @@ async fn confirm_lockout(client: &Client, name: &str) -> Outcome {
     if tokens.extract_if(.., |token| token.name == name).count() == 0 {
         return Ok(());
     }
-    // Older nodes have no review.
-    let Some(lockout) = client.trust(None, false).await.ok().and_then(|trust| of_reviewers(&trust, &tokens, time::now())) else {
-        return Ok(());
-    };
+    let Some(lockout) = of_reviewers(&client.trust(None, false).await?, &tokens, time::now()) else { return Ok(()) };
     note(format!("warning: without {name}, {}", lockout.found));
     if lockout.severity < Severity::Problem { Ok(()) } else { confirm::ask("Revoke it anyway?") }
 }
@@ -185,12 +182,7 @@ async fn create(client: &Client, CreateToken { name, role, secret_file, sha256, 
     for product in &grant.terms.products {
         warn_if_unknown(client, product).await?;
     }
-    // A token without terms works on older clusters too.
-    let is_plain = grant.terms == TokenTerms::default() && stored.as_ref().is_none_or(|token| token.terms.is_none());
     let put = async |hash: Digest| -> Outcome {
-        if is_plain {
-            return Ok(client.put_token(&grant.name, grant.role, &hash, &client.request_id()).await.map(drop)?);
-        }
         Ok(client
             .change_trust(&TrustChange::Token(TokenGrant { hash: Some(hash), ..grant.clone() }), &client.request_id())
             .await

@@ -13,8 +13,8 @@ use crate::world::World;
 
 impl World<'_> {
     pub(super) fn roll_back(&mut self, bad: &Released, is_approved: bool) -> Verdict {
-        let (catalog, version) = (self.cluster.state.catalog(), self.cluster.state.settings().cluster_version);
-        let plan = rollback::plan(catalog, &catalog.releases()[&release_id(&bad.id)].body, &Options::default(), version);
+        let catalog = self.cluster.state.catalog();
+        let plan = rollback::plan(catalog, &catalog.releases()[&release_id(&bad.id)].body, &Options::default());
         let version_of = |id: &ReleaseId| {
             Version::parse(catalog.releases()[id].body.version.as_ref().expect("all releases have a version").as_str())
         };

@@ -140,7 +140,7 @@ fn a_cohort_that_starts_with_copies_can_roll_back_its_first_release() {
     cluster.run(Command::Apply(copies.into_iter().map(document).collect())).unwrap();
     let plan = cluster.deploy(NewRelease { cohort: Some(beta), ..new("2.0.0") });
     let release = &cluster.catalog().releases().get(&plan.release).unwrap().body;
-    let rollback = crate::rollback::plan(cluster.catalog(), release, &Default::default(), cluster.version());
+    let rollback = crate::rollback::plan(cluster.catalog(), release, &Default::default());
     assert_eq!(rollback.way_back.unwrap().target.as_str(), "web-1.0.0@beta");
 }
 

@@ -10,7 +10,7 @@ fn a_repeated_rollback_names_an_overtaken_release_that_has_completed_since() {
     let [_, newest] = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);
     let plan = |cluster: &Cluster| {
         let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
-        crate::rollback::plan(catalog, &catalog.releases()[&newest].body, &options, cluster.version())
+        crate::rollback::plan(catalog, &catalog.releases()[&newest].body, &options)
     };
     cluster.run(plan(&cluster).command.unwrap()).unwrap();
     cluster.transition("web-2.0.0", Verb::Complete);
@@ -24,7 +24,7 @@ fn a_fix_keeps_the_limit_of_the_rollback_before_it() {
     let limit = MaxUnavailable::parse("3").unwrap();
     let bad = cluster.deploy(NewRelease { max_unavailable: Some(limit), ..new("2.0.0") }).release;
     let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
-    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options, cluster.version());
+    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options);
     cluster.run(rollback.command.unwrap()).unwrap();
     assert!(cluster.deploy(new("3.0.0")).notices.contains(&Notice::LimitKept(bad, limit)));
     assert_eq!(cluster.stages("web-3.0.0")[0].gate.as_ref().unwrap().max_unavailable, Some(limit));
@@ -75,7 +75,7 @@ fn a_widened_release_is_rolled_back_by_the_environment_that_it_reached_last() {
         let selection =
             Selection { product: ProductId::new("web").unwrap(), environment: environment.clone(), cohort: None, version: None };
         let release = selection.resolve(catalog).ok()?;
-        Some(plan(catalog, release, &Options { environment, ..Options::default() }, u32::MAX).notices.concat())
+        Some(plan(catalog, release, &Options { environment, ..Options::default() }).notices.concat())
     };
     cluster.deploy(to("2.0.0", "test"));
     cluster.deploy(to("2.0.0", "prod"));
@@ -174,7 +174,7 @@ fn the_copy_of_a_paused_release_is_no_revert_target() {
     let (catalog, statuses) = (cluster.catalog(), Statuses::of_catalog(cluster.catalog().clone(), Default::default(), NOW));
     let withdrawn = &catalog.releases()["web-prod-3.0.0"].body;
     assert_eq!(statuses.of(withdrawn, None).command().unwrap(), "tidegate rollout withdraw web-prod-3.0.0 --revert");
-    let target = graph::revert_to(catalog, withdrawn, tidegate_machine::settings::CLUSTER_VERSION_MAX);
+    let target = graph::revert_to(catalog, withdrawn);
     assert_eq!(target.unwrap().as_str(), "web-1.0.0@prod");
     let copy = rollback::Target::Chosen(withdrawn.rollout.revert_to.as_ref().unwrap());
     assert_eq!(

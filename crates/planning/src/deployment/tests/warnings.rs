@@ -36,7 +36,7 @@ fn overtaking_a_rollout_whose_devices_are_silent_is_a_warning() {
 
     let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
     let [of_older, of_newer] =
-        [&release, &newer].map(|id| crate::rollback::plan(catalog, &catalog.releases()[id].body, &options, cluster.version()));
+        [&release, &newer].map(|id| crate::rollback::plan(catalog, &catalog.releases()[id].body, &options));
     assert!(of_older.notices.iter().any(|notice| notice.starts_with(&format!("{newer} keeps rolling out"))));
     cluster.run(of_newer.command.unwrap()).unwrap();
     assert!(warnings(&cluster).contains(&Notice::OvertakesHeld(release)), "also over a withdrawn release");

@@ -25,9 +25,9 @@ pub async fn head(client: &Client) -> Outcome {
     Ok(())
 }
 
-/// A scoped token sees only some records. Older nodes have no scopes.
+/// A scoped token sees only some records.
 async fn require_all_records(client: &Client) -> Outcome {
-    let terms = client.trust(None, false).await.ok().and_then(|response| response.caller?.terms);
+    let terms = client.trust(None, false).await?.caller.and_then(|grant| grant.terms);
     if terms.is_some_and(|terms| !terms.products.is_empty()) {
         return Err(Failure::Refused(
             "FORBIDDEN: the chain has the records of all products, so this needs a token without --product".to_owned(),

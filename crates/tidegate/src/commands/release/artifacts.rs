@@ -3,13 +3,11 @@
 use std::collections::BTreeSet;
 
 use tidegate_check::path_segment;
-use tidegate_model::hardware::has_several_boards;
 use tidegate_model::limits::ARTIFACTS_MAX;
-use tidegate_model::{Artifact, Digests, Protocol, Updater, board};
+use tidegate_model::{Artifact, Protocol, Updater, board};
 use tidegate_planning::images;
 
 use super::inputs::{Input, invalid};
-use crate::cli::release::ReleaseCreate;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::LocalFile;
 use crate::output::note;
@@ -20,48 +18,15 @@ pub struct Contents {
     pub uploads: Vec<LocalFile>,
 }
 
-impl Contents {
-    /// For a cluster that cannot store what images say about themselves.
-    pub fn drop_metadata(&mut self, inputs: &[Input]) -> Outcome {
-        let advice = format!(
-            "needs cluster version {0}: tidegate cluster settings cluster_version={0}",
-            tidegate_machine::settings::OS_IMAGES
-        );
-        let is_unlabeled = |input: &Input| input.platform.is_none();
-        if self.artifacts.iter().any(Artifact::is_incremental)
-            || has_several_boards(&self.artifacts) && inputs.iter().any(is_unlabeled)
-        {
-            return Err(Failure::Refused(format!("CLUSTER_TOO_OLD: choosing among these files {advice}")));
-        }
-        for file in &mut self.artifacts {
-            file.platform = inputs.iter().find(|input| input.name == file.file_name()).and_then(|input| input.platform.clone());
-        }
-        note(format!("warning: the boards that the files state are ignored, because that {advice}"));
-        Ok(())
-    }
-}
-
 /// Hashes the files, with the digests that `protocols` need.
-pub fn read(arguments: &ReleaseCreate, inputs: &[Input], protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
+pub fn read(inputs: &[Input], (url, version): (Option<&str>, &str), protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
     let is_web = |url: &str| {
         let schemes = ["http://", "https://"];
         schemes.iter().any(|scheme| url.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme)))
     };
-    if let Some(url) = arguments.url.as_ref().filter(|url| !is_web(url)) {
+    if let Some(url) = url.filter(|url| !is_web(url)) {
         return Err(Failure::usage(format!("--url: {url:?} must begin with http:// or https://")));
     }
-    let Some((sha256, size)) = arguments.sha256.as_ref().zip(arguments.size) else {
-        return of_files(inputs, (arguments.url.as_deref(), arguments.number.trim()), protocols);
-    };
-    let sha256 = sha256.trim().to_ascii_lowercase();
-    let sha256 = sha256.strip_prefix("sha256:").unwrap_or(&sha256).to_owned();
-    let (digests, url) = (Digests::default(), arguments.url.clone());
-    let name = name_of(url.as_deref().unwrap_or_default());
-    let artifact = Artifact { name, size, sha256, base_sha256: None, url, digests, signature: None, platform: None };
-    Ok(Contents { artifacts: vec![artifact], uploads: Vec::new() })
-}
-
-fn of_files(inputs: &[Input], (url, version): (Option<&str>, &str), protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
     let (mut artifacts, mut uploads) = (Vec::<Artifact>::new(), Vec::<LocalFile>::new());
     for input in inputs {
         let protocols =
@@ -130,30 +95,5 @@ fn describe(artifacts: &[Artifact]) {
         note(format!(
             "{os} is not a known operating system, so it names a board: it fits devices that report board={os} or platform={os}{others}"
         ));
-    }
-}
-
-/// The last path segment of a URL.
-fn name_of(url: &str) -> String {
-    let path = url.split(['?', '#']).next().unwrap_or_default();
-    let (_, path) = path.split_once("://").unwrap_or(("", path));
-    let name = path.split_once('/').map_or("", |(_, path)| path).rsplit('/').find(|part| !part.is_empty());
-    name.unwrap_or("artifact").to_owned()
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "tests")]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_artifact_is_named_after_its_url() {
-        for (url, name) in [
-            ("https://dl.example/thermo/1.3.0/thermo.bin?x=1#y", "thermo.bin"),
-            ("https://dl.example/thermo/", "thermo"),
-            ("https://dl.example", "artifact"),
-        ] {
-            assert_eq!(name_of(url), name, "{url}");
-        }
     }
 }

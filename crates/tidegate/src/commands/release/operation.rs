@@ -1,7 +1,5 @@
 //! Calls the cluster's release operation, and prints what it reports.
 
-mod old_nodes;
-
 use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{DeployNotice, DeployPreview, DeployRequest, DeployResponse};
@@ -35,7 +33,7 @@ pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool) -> O
     let (mut request, started) = (wire::request(intent), Instant::now());
     (request.dry_run, request.assume_signed) = (true, assume_signed);
     loop {
-        let planned = call(client, intent, &request, &client.request_id()).await?.map_err(failure)?;
+        let planned = call(client, intent, &request, &client.request_id()).await.map_err(failure)?;
         if planned.plan.preview.as_ref().is_none_or(|preview| !preview.is_partial) || started.elapsed() > COUNT_TIMEOUT {
             return Ok(planned);
         }
@@ -46,22 +44,18 @@ pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool) -> O
 /// Applies an intent. A new release is planned again after a concurrent write, unless the user chose the request id.
 pub async fn commit(client: &Client, intent: &Intent, id: &cli::RequestId) -> Called {
     let (request, may_retry) = (wire::request(intent), id.request_id.is_none() && matches!(intent, Intent::Release(_)));
-    let mut result = call(client, intent, &request, &request_id(client, id)?).await?;
+    let mut result = call(client, intent, &request, &request_id(client, id)?).await;
     for _ in 0..REPLANS_MAX {
         if !may_retry || !result.as_ref().is_err_and(|error| error.code() == "CONFLICT") {
             break;
         }
-        result = call(client, intent, &request, &client.request_id()).await?;
+        result = call(client, intent, &request, &client.request_id()).await;
     }
     Ok(result)
 }
 
-async fn call(client: &Client, intent: &Intent, request: &DeployRequest, id: &RequestId) -> Called {
-    match client.deploy(request.clone(), id).await {
-        Err(error) if error.code() == "UNIMPLEMENTED" => old_nodes::deploy(client, intent, request, id).await,
-        response => Ok(response.and_then(Planned::of)),
-    }
-    .map(|called| called.map(|planned| without_expected_warnings(planned, intent)))
+async fn call(client: &Client, intent: &Intent, request: &DeployRequest, id: &RequestId) -> Result<Planned, Error> {
+    Ok(without_expected_warnings(Planned::of(client.deploy(request.clone(), id).await?)?, intent))
 }
 
 /// An operator who names targets does not expect the release to reach everybody.
@@ -85,7 +79,7 @@ pub fn failure(error: Error) -> Failure {
 }
 
 impl Planned {
-    pub(super) fn of(mut plan: DeployResponse) -> Result<Self, Error> {
+    fn of(mut plan: DeployResponse) -> Result<Self, Error> {
         Ok(Self { written: plan.outcome.take().unwrap_or_default().try_into()?, plan })
     }
 

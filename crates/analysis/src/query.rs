@@ -26,6 +26,8 @@ pub(crate) enum QueryError {
     Status(StatusCode),
     #[error("Prometheus refused it: {0}")]
     Refused(String),
+    #[error("the result may be partial: {0}")]
+    Partial(String),
     #[error("it must return an instant vector or a scalar of numbers")]
     ResultType,
     #[error("the response is not that of a Prometheus server; check the endpoint's url")]
@@ -35,8 +37,18 @@ pub(crate) enum QueryError {
 #[derive(Deserialize)]
 #[serde(tag = "status", rename_all = "lowercase")]
 enum Response {
-    Success { data: serde_json::Value },
-    Error { error: String },
+    Success {
+        data: serde_json::Value,
+        /// Prometheus and Thanos name the stores that did not answer here. Remarks on the query go to `infos`.
+        #[serde(default)]
+        warnings: Vec<String>,
+        /// The same for VictoriaMetrics.
+        #[serde(default, rename = "isPartial")]
+        is_partial: bool,
+    },
+    Error {
+        error: String,
+    },
 }
 
 #[derive(Deserialize)]
@@ -70,7 +82,13 @@ fn parse(status: StatusCode, body: &[u8]) -> Result<Vec<Series>, QueryError> {
     let data = match serde_json::from_slice(body) {
         Ok(Response::Error { error }) => return Err(QueryError::Refused(shown(&error))),
         _ if !status.is_success() => return Err(QueryError::Status(status)),
-        Ok(Response::Success { data }) => serde_json::from_value(data).map_err(|_| QueryError::ResultType)?,
+        Ok(Response::Success { warnings, .. }) if !warnings.is_empty() => {
+            return Err(QueryError::Partial(shown(&warnings.join("; "))));
+        }
+        Ok(Response::Success { is_partial: true, .. }) => {
+            return Err(QueryError::Partial("some stores did not answer".to_owned()));
+        }
+        Ok(Response::Success { data, .. }) => serde_json::from_value(data).map_err(|_| QueryError::ResultType)?,
         Err(_) => return Err(QueryError::Malformed),
     };
     let elements = match data {
@@ -97,6 +115,7 @@ mod tests {
     fn only_numbers_of_a_successful_response_are_a_result() {
         let success =
             |kind: &str, result: &str| format!(r#"{{"status":"success","data":{{"resultType":"{kind}","result":{result}}}}}"#);
+        let with = |member: &str| success("scalar", r#"[1,"0"]"#).replacen('{', &format!("{{{member},"), 1);
         for (status, body, expected) in [
             (
                 200,
@@ -105,6 +124,9 @@ mod tests {
             ),
             (200, success("scalar", r#"[1,"1e-3"]"#), "0.001"),
             (200, success("vector", "[]"), ""),
+            (200, with(r#""warnings":["store eu is down"]"#), "the result may be partial: store eu is down"),
+            (200, with(r#""isPartial":true"#), "the result may be partial: some stores did not answer"),
+            (200, with(r#""warnings":[],"isPartial":false,"infos":["metric might not be a counter"]"#), "0"),
             (200, success("matrix", "[]"), "it must return an instant vector or a scalar of numbers"),
             (200, "<html>".to_owned(), "the response is not that of a Prometheus server; check the endpoint's url"),
             (400, r#"{"status":"error","error":"parse\nerror"}"#.to_owned(), "Prometheus refused it: parse error"),

@@ -5,8 +5,6 @@
 
 use tracing_subscriber::EnvFilter;
 
-use super::log_targets;
-
 /// The levels of `tracing`.
 const LEVELS: [&str; 6] = ["error", "warn", "info", "debug", "trace", "off"];
 
@@ -20,8 +18,8 @@ const MODULES: [&str; 9] = ["tidegate", "openraft", "h2", "hyper", "tonic", "tow
 pub fn log_filter(text: &str) -> Result<String, String> {
     let directives: Vec<String> =
         text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(directive).collect::<Result<_, _>>()?;
-    let filter = log_targets::expand(directives).join(",");
-    let rule = "must be a log filter such as `info` or `info,tidegate_server=debug`";
+    let filter = directives.join(",");
+    let rule = "must be a log filter such as `info` or `info,tidegate_events=debug`";
     match EnvFilter::try_new(&filter) {
         Ok(_) if !filter.is_empty() => Ok(filter),
         Ok(_) => Err(rule.to_owned()),

@@ -6,7 +6,6 @@
 mod file;
 mod fragment;
 mod log_filter;
-mod log_targets;
 mod print;
 mod settings;
 mod types;

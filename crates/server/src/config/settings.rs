@@ -189,7 +189,7 @@ pub const SETTINGS: &[Setting] = &[
         "log.level",
         Kind::Text,
         Some("info,lsm_tree=warn,openraft=warn,openraft::core::heartbeat=error,openraft::raft::responder=error"),
-        "log level (error, warn, info, debug, trace or off), optionally per module, e.g. `info,tidegate_server=debug`",
+        "log level (error, warn, info, debug, trace or off), optionally per module, e.g. `info,tidegate_events=debug`",
     ),
     setting("log.format", Kind::Text, Some("text"), "log format: text or json"),
 ];

@@ -190,7 +190,7 @@ fn changed_settings_are_listed_by_key() {
 
 #[test]
 fn the_printed_configuration_round_trips() {
-    let file = format!("{MINIMAL}log.level = \"info,tidegate_server=debug\"\ncluster.bootstrap = [\"127.0.0.1:7601\"]\n");
+    let file = format!("{MINIMAL}log.level = \"info,tidegate_events=debug\"\ncluster.bootstrap = [\"127.0.0.1:7601\"]\n");
     let (config, merged) = Config::load([Fragment::from_toml("a.toml", &file).unwrap()]).unwrap();
     let printed = print_merged(&merged);
     let (again, _) = Config::load([Fragment::from_toml("b.toml", &printed).unwrap()]).unwrap();

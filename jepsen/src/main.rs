@@ -15,7 +15,6 @@ use tidegate_jepsen::history;
 use tidegate_jepsen::network::sandbox;
 use tidegate_jepsen::report::Report;
 use tidegate_jepsen::run::{self, Settings};
-use tidegate_jepsen::workload::pauses::Pauses;
 use tidegate_jepsen::workload::{ALL, Workload};
 
 #[derive(Parser)]
@@ -203,12 +202,6 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
         }
     };
     let workloads = match arguments.workload.as_str() {
-        // Until its cluster version is raised, a cluster on the released binary may lack the event log, files and other protocols.
-        "all" if arguments.released.is_some() => {
-            let omitted = ["events", "payloads", "agents", "pauses", "locks", "actions"];
-            let supported = ALL.into_iter().filter(|workload| !omitted.contains(&workload.name()));
-            supported.chain([&Pauses::NativeOnly as &dyn Workload]).collect()
-        }
         "all" => ALL.to_vec(),
         names => {
             let one = |name: &str| ALL.into_iter().find(|workload| workload.name() == name);

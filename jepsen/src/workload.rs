@@ -46,7 +46,7 @@ pub const ALL: [&dyn Workload; 16] = [
     &register::Register,
     &lifecycle::Lifecycle,
     &requests::Requests,
-    &pauses::Pauses::AllProtocols,
+    &pauses::Pauses,
     &rosters::Rosters,
     &sessions::Sessions,
     &streams::Streams,

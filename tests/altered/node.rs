@@ -1,21 +1,14 @@
-//! A node for tests. Takes the configuration file, then `--sabotage NAME` and `--supports VERSION`.
+//! A node for tests. Takes the configuration file, then `--sabotage NAME` and `--supports next`.
 
 use anyhow::{Context as _, bail};
 use tidegate_consensus::freshness::Sabotage as Freshness;
-use tidegate_model::Command;
 use tidegate_platform::Platform;
 use tidegate_process::{Process as _, logging};
-use tidegate_replica::CommandVersions;
 use tidegate_replica::sabotage::Sabotage as Application;
 use tidegate_server::TestOverrides;
 use tidegate_server::{Config, Fragment, Node};
 use tidegate_store::Sabotage as Log;
 use tokio::sync::oneshot;
-
-/// Pretends that `Delete` was added in cluster version 2.
-fn version_needed(command: &Command) -> u32 {
-    if matches!(command, Command::Delete(_)) { 2 } else { 1 }
-}
 
 fn apply_sabotage(altered: &mut TestOverrides, name: &str) -> anyhow::Result<()> {
     match name {
@@ -40,7 +33,7 @@ fn overrides(mut words: impl Iterator<Item = String>) -> anyhow::Result<TestOver
         let value = words.next().with_context(|| format!("{word} needs a value"))?;
         match word.as_str() {
             "--sabotage" => apply_sabotage(&mut altered, &value)?,
-            "--supports" => altered.command_versions = CommandVersions::of_another_build(value.parse()?, version_needed),
+            "--supports" if value == "next" => altered.supported_version += 1,
             _ => bail!("unknown argument {word}"),
         }
     }

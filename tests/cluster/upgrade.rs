@@ -1,4 +1,4 @@
-//! Rolling upgrade under load, between two builds that differ in one supported command.
+//! Rolling upgrade under load, from this build to one that supports the next cluster version.
 
 use std::time::{Duration, Instant};
 
@@ -9,26 +9,10 @@ use tidegate_harness::process::Build;
 use tidegate_harness::report;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const RAISE: &[&str] = &["cluster", "settings", "cluster_version=2"];
 
-/// Runs a command that must be rejected with `code`. Returns its standard error.
-async fn refused(cluster: &Cluster, arguments: &[&str], code: &str) -> String {
-    let (exit, _, error) = cluster.try_run(arguments).await;
-    assert_eq!(exit, Some(1), "{arguments:?}: {error}");
-    assert!(error.contains(code), "{arguments:?}: {error}");
-    error
-}
-
-/// Tries to raise the cluster version too early, and returns the error. Retries while a new leader still lacks some members'
-/// versions.
-async fn raised_too_early(cluster: &Cluster) -> String {
-    let began = Instant::now();
-    loop {
-        let error = refused(cluster, RAISE, "MEMBER_TOO_OLD").await;
-        if !error.contains("has not reported") || began.elapsed() > TIMEOUT {
-            return error;
-        }
-    }
+async fn version(cluster: &Cluster) -> u64 {
+    let settings = cluster.run(&["cluster", "settings", "-o", "json"]).await;
+    serde_json::from_str::<serde_json::Value>(&settings).unwrap()["cluster_version"].as_u64().unwrap()
 }
 
 /// Stops a node gracefully and restarts it with another build.
@@ -40,31 +24,16 @@ async fn restart_with(cluster: &mut Cluster, node: usize, build: Build) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybody() {
-    const DELETE: &[&str] = &["delete", "cohort", "app/unused"];
-    let mut cluster = Cluster::start_build(3, "", Build::Earlier).await;
+async fn a_rolling_upgrade_costs_no_check_and_raises_the_version_after_the_last_node() {
+    let current = u64::from(tidegate_machine::settings::CLUSTER_VERSION_MAX);
+    let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
-    cluster.apply("{kind: cohort, id: unused, product: app}").await;
     let load = Load::start(&cluster, Routing::WithOneRetry);
-    load.written(Instant::now(), 5).await;
     for node in 0..3 {
-        refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
-        let error = raised_too_early(&cluster).await;
-        assert!(error.contains("supports only version 1"), "{error}");
+        load.written(Instant::now(), 5).await;
+        assert_eq!(version(&cluster).await, current, "{node} nodes are upgraded");
         restart_with(&mut cluster, node, Build::Later).await;
     }
-    // A learner counts as well.
-    let learner = cluster.add(4, "", Build::Earlier).await;
-    let peer = cluster.nodes[learner].addresses.peer_proxy.clone();
-    cluster.run(&["cluster", "add-learner", &peer]).await;
-    cluster.wait_ready().await;
-    let error = raised_too_early(&cluster).await;
-    assert!(error.contains("node 4 supports only version 1"), "{error}");
-    refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
-    restart_with(&mut cluster, learner, Build::Later).await;
-
-    cluster.run(RAISE).await;
-    cluster.run(DELETE).await;
     load.written(Instant::now(), 5).await;
     let outcome = load.stop().await;
     assert_all_offered(&outcome.seen);
@@ -75,14 +44,15 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
         outcome.seen.len(),
         outcome.acknowledged.len()
     ));
-    assert_no_write_lost(&cluster, &[0, 1, 2, 3], &outcome.acknowledged).await;
+    assert_no_write_lost(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
+    assert_eq!(version(&cluster).await, current + 1);
 
     // The older build refuses to start after the raise, and logs why.
-    assert_eq!(cluster.nodes[learner].stop(), Some(0));
-    cluster.nodes[learner].set_build(Build::Earlier);
-    cluster.start_node(learner);
-    assert_eq!(cluster.nodes[learner].ended(TIMEOUT).await, Some(1));
-    let logged = cluster.nodes[learner].logged();
-    let reason = "the cluster is at cluster version 2, this build supports up to 1";
-    assert!(logged.contains(reason), "{logged}");
+    assert_eq!(cluster.nodes[0].stop(), Some(0));
+    cluster.nodes[0].set_build(Build::Product);
+    cluster.start_node(0);
+    assert_eq!(cluster.nodes[0].ended(TIMEOUT).await, Some(1));
+    let logged = cluster.nodes[0].logged();
+    let reason = format!("the cluster is at cluster version {}, this build supports up to {current}", current + 1);
+    assert!(logged.contains(&reason), "{logged}");
 }

@@ -30,9 +30,7 @@ pub enum Build {
     NeverExpires,
     /// The product with fault injection, such as [`Process::set_clock`] and [`Process::set_disk_stalled`].
     Commanded,
-    /// A build of cluster version 1, which cannot delete objects.
-    Earlier,
-    /// A build of cluster version 2, which added deletion.
+    /// A build that supports the next cluster version.
     Later,
     /// A build with this deliberate bug. It also accepts the commands of [`Build::Commanded`].
     Broken(&'static str),
@@ -51,8 +49,7 @@ impl Build {
             }
             Self::NeverExpires => &["--sabotage", "never-expires"],
             Self::Commanded => &[],
-            Self::Earlier => &["--supports", "1"],
-            Self::Later => &["--supports", "2"],
+            Self::Later => &["--supports", "next"],
             Self::Broken(how) => &["--sabotage", how],
         };
         let mut command = launched(launcher, binary::altered());

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tidegate_consensus::{Handle, Loading, Retention, Service, StartError};
 use tidegate_events::EventState;
 use tidegate_platform::{OpenMode, OsRandom, Platform, Random, SeededRandom, Vfs as _};
-use tidegate_replica::{CommandVersions, ReplicatedState};
+use tidegate_replica::ReplicatedState;
 use tidegate_server::{Config, Fragment, Launcher, RaftGroup, Services, Wiring};
 use tidegate_store::testing::FaultVfs;
 use tidegate_store::{ContentId, Journal};
@@ -182,7 +182,7 @@ impl Node {
             settings: config.consensus_settings(String::new(), String::new()),
             // History and audit are lost with each process, and fetched again from the other nodes.
             journal: Journal::in_memory(),
-            command_versions: CommandVersions::of_this_build(),
+            supported_version: tidegate_machine::settings::CLUSTER_VERSION_MAX,
             certificates: Box::new(Vec::new),
         };
         let services = match Services::start(&config, wiring, &self).await {

@@ -7,12 +7,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tidegate_consensus::Target;
 use tidegate_keyring::AdminRequest;
-use tidegate_machine::settings::JOINING;
 use tidegate_model::{Digest, OperationStatus, Owner, Principal, Role, TokenGrant, TokenTerms, TrustChange};
 use tidegate_proto::peer::v1::{answer, question};
 use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::peer::{self, Router};
-use tidegate_replica::{Replica, RequestError, Result, TaskGroup};
+use tidegate_replica::{Replica, Result, TaskGroup};
 use tokio::time::Instant;
 
 use crate::fields::id;
@@ -74,9 +73,6 @@ async fn grant(replica: &Replica, request: &AdminRequest, hash: Digest) -> Resul
     // Only one of them proposes it.
     if agreeing.len() * 2 <= voters.len() || agreeing.iter().min() != Some(&status.node) {
         return Ok(());
-    }
-    if replica.write_version() < JOINING {
-        return Err(RequestError::ClusterTooOld { needed: JOINING, current: replica.write_version() });
     }
     let terms = TokenTerms { owner: Some(Owner { name: request.name.clone(), is_person: true }), ..TokenTerms::default() };
     let name = id("name", &request.name, Principal::new)?;

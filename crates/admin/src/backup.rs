@@ -21,7 +21,7 @@ impl Admin {
         let Backends { replica, events, backups, .. } = self.authorize(caller, Action::Backup)?;
         let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| RequestError::Busy)?;
         // The fleet state is frozen first, so that it refers to no release that the catalog does not have yet.
-        let fleet_state = if request.include_fleet_state { events.freeze_for_backup().await? } else { None };
+        let fleet_state = if request.include_fleet_state { Some(events.freeze_for_backup().await?) } else { None };
         replica.read_linearizable().await?;
         let state = replica.published_with_requests().await?.state;
         let action =

@@ -4,7 +4,6 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use tidegate_check::ceil_ms;
 use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, RpcError, RpcRejection, Target};
-use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::{Command, Digest, OperationStatus, Principal, Role, TokenChange};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::convert;
@@ -100,13 +99,7 @@ impl Admin {
     ) -> Result<admin::UpdateSettingsResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
         let change = required("change", request.change)?;
-        let has_newer_field = change.fleet_limits.is_some() || change.cascade_delete.is_some();
         let command = Command::try_from(change).map_err(codec::malformed)?;
-        if has_newer_field {
-            // An older leader would drop the field and report success.
-            node.replica.read_linearizable().await?;
-            node.replica.require_version(FLEET_LIMITS)?;
-        }
         let outcome = self.execute(caller, &request.request_id, command).await?;
         let version = node.replica.read_linearizable().await?.state.settings().version;
         Ok(admin::UpdateSettingsResponse { version, config_version: outcome.config_version, warnings: outcome.warnings })

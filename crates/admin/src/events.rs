@@ -21,7 +21,7 @@ impl Admin {
         filter.product.iter().try_for_each(|product| caller.require(Some(product)))?;
         node.events.read_barrier(request.consistency).await?;
         let Page { events, next } = node.events.events_after(request.after, &filter, page_size(request.page_size)).await?;
-        let newest = node.events.newest_position()?;
+        let newest = node.events.newest_position();
         Ok(admin::ListEventsResponse { events: visible(events, caller), next, newest })
     }
 
@@ -37,7 +37,7 @@ impl Admin {
         filter.product.iter().try_for_each(|product| caller.require(Some(product)))?;
         let (events, slot) = (Arc::clone(&node.events), node.replica.watcher_slot()?);
         let caller = caller.clone();
-        let mut at = request.after.unwrap_or(events.newest_position()?);
+        let mut at = request.after.unwrap_or(events.newest_position());
         Ok(spawn_stream(&*node.replica.platform.spawner, "events tail", EVENTS_TAIL_BUFFER_MAX, move |responses| async move {
             let (_slot, mut newest) = (slot, events.archive.subscribe());
             loop {

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use tidegate_controller::{Health, known_device};
 use tidegate_machine::Code;
 use tidegate_machine::limits::{AUDIT_NAMES_MAX, BATCH_MAX};
-use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
 use tidegate_model::{
     Catalog, Command, Delete, Device, DeviceKey, DeviceRecord, DeviceState, Digest, Document, HoldId, HoldScope, ObjectBody as _,
@@ -44,7 +43,6 @@ impl Admin {
         }
         let keys = request.keys.iter().map(|key| id("keys", key, DeviceKey::new)).collect::<Result<_>>()?;
         let (published, product) = node.product(&request.product, admin::Consistency::Linearizable.into()).await?;
-        node.replica.require_version(FLEET_LIMITS)?;
         let erasure = Arc::new(Erasure { product, keys, decommission: request.decommission });
         let (wanted, health) = (Arc::clone(&erasure), node.events.evidence());
         let devices = node.replica.blocking("forget", move || wanted.found(published.state.catalog(), &health)).await?;

@@ -1,7 +1,6 @@
 //! The cluster's keys, and what expires.
 
 use tidegate_keyring::Keyring;
-use tidegate_machine::settings::JOINING;
 use tidegate_model::{JoinRole, ProductChange, Role, TokenTerms, TrustChange, TrustTable};
 use tidegate_planning::diagnosis::{Finding, of_expiries};
 use tidegate_proto::admin::v1 as admin;
@@ -28,7 +27,6 @@ impl Admin {
     /// the join tokens for nodes. A repetition completes that.
     pub async fn rotate_keys(&self, caller: &Caller, request: admin::RotateKeysRequest) -> Result<admin::RotateKeysResponse> {
         let replica = &self.authorize(caller, Action::ManageCluster)?.replica;
-        replica.require_version(JOINING)?;
         let action = format!("rotate the cluster's keys to generation {}", request.generation.saturating_add(1));
         self.require_permit(caller, Role::Admin, None, action.clone()).await?;
         let rotate = |keyring: &mut Keyring| match keyring.generation() == request.generation {

@@ -121,9 +121,7 @@ impl Backends {
     /// Waits until both the catalog and the evidence have the requested consistency.
     pub(crate) async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
         let published = self.replica.read(consistency).await?;
-        if self.events.uses_log() {
-            self.events.read_barrier(consistency).await?;
-        }
+        self.events.read_barrier(consistency).await?;
         Ok(published)
     }
 

@@ -1,6 +1,5 @@
 //! Exchanges a provider's JWT for an API token. No other request depends on the provider.
 
-use tidegate_machine::settings::JOINING;
 use tidegate_model::identity::login_token;
 use tidegate_model::{Login, Owner, TokenGrant, TokenTerms, TrustChange};
 use tidegate_oidc::{CodeFlow, Error, Identity};
@@ -65,7 +64,7 @@ impl Admin {
         let mut secret = [0; 32];
         replica.platform.random.fill(&mut secret);
         let owner = Owner { name: format!("{}#{}", rule.issuer, identity.subject), is_person: rule.is_person };
-        let name = login_token(&owner, &identity.subject, &identity.digest, replica.cluster_version() >= JOINING);
+        let name = login_token(&owner, &identity.digest);
         let (token, role) = (format!("tidegate_{}", hex::encode(secret)), rule.role);
         let Identity { subject, digest: jwt, expires_at: jwt_expires_at, .. } = identity;
         let login = Login { rule, name: name.clone(), hash: secret_hash(token.as_bytes()), subject, jwt, jwt_expires_at };

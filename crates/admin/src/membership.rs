@@ -140,7 +140,7 @@ impl Membership {
         if matches!(kind, change::Kind::Promote(_) | change::Kind::Remove(_)) {
             self.events.ensure_loaded().await?;
         }
-        let log = Some(&self.events).filter(|events| events.uses_log() && events.log.status().leader.is_some());
+        let log = Some(&self.events).filter(|events| events.log.status().leader.is_some());
         if let (Some(log), change::Kind::Remove(node)) = (log, kind)
             && !log.has_voters_of(handle, *node)
         {

@@ -3,7 +3,6 @@
 use futures_util::future::join_all;
 use tidegate_check::ceil_ms;
 use tidegate_consensus::{Role, Target};
-use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_planning::diagnosis::NodeProbe;
 use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
@@ -82,13 +81,13 @@ impl Admin {
     }
 }
 
-/// An older edge rejects a catalog with fields that it does not know.
+/// An older edge would decide by other rules, so it is refused.
 fn outdated_edges(names: &[String]) -> Option<admin::TaskFailure> {
     let first = if names.first()?.is_empty() { "without a name" } else { &names[0] };
     let others = if names.len() > 1 { format!(" and {} more", names.len() - 1) } else { String::new() };
     let mut failure = admin::TaskFailure::default();
-    failure.task = format!("serve cluster version {EXPOSURE_RULES} to edge {first}{others}");
-    failure.error = "an older build stops offering updates after the first `deploy` at that version; upgrade the edge".to_owned();
+    failure.task = format!("serve edge {first}{others}");
+    failure.error = "it runs an older build, and offers no updates until you upgrade it".to_owned();
     Some(failure)
 }
 
@@ -183,7 +182,7 @@ impl Backends {
             principal: String::new(),
             is_drained: self.replica.is_drained(),
             edges: self.replica.followers.statuses(),
-            supported_version: self.replica.config.command_versions.supported(),
+            supported_version: self.replica.config.supported_version,
             cluster_version: published.state.settings().cluster_version,
         }
     }

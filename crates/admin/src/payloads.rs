@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use futures_util::stream::BoxStream;
-use tidegate_machine::settings::PROTOCOLS;
 use tidegate_model::{Artifact, PAYLOADS, Protocol};
 use tidegate_planning::ExtraDigests;
 use tidegate_proto::admin::v1 as admin;
@@ -65,9 +64,7 @@ impl Admin {
     pub async fn upload_file(&self, caller: &Caller, name: String, mut parts: BoxStream<'_, Result<Bytes>>) -> Result<Artifact> {
         let node = self.authorize(caller, Action::UploadFiles)?;
         let mut upload = node.payloads.begin_streamed_upload().await?;
-        let is_supported =
-            node.replica.cluster_version() >= PROTOCOLS || node.replica.snapshots.peek().state.config_version() == 0;
-        let mut digests = ExtraDigests::new(&Protocol::ALL.into_iter().filter(|_| is_supported).collect());
+        let mut digests = ExtraDigests::new(&Protocol::ALL.into_iter().collect());
         while let Some(part) = parts.try_next().await? {
             let copy = part.clone();
             let hashing = node.replica.blocking("upload digests", move || {

@@ -169,7 +169,7 @@ async fn read_archive(
     filter: &admin::EventFilter,
     mut visit: impl FnMut(Vec<admin::RecordedEvent>),
 ) -> Result<()> {
-    let (newest, mut after) = (stepper.events.newest_position()?, stepper.events.archive.before_oldest());
+    let (newest, mut after) = (stepper.events.newest_position(), stepper.events.archive.before_oldest());
     while after < newest {
         let _turn = if filter.device.is_none() { Some(stepper.turn.lock().await) } else { None };
         after = match stepper.events.events_after(Some(after), filter, usize::MAX).await {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use tidegate_machine::retention::Kept;
-use tidegate_machine::settings::RETENTION;
 use tidegate_model::{
     Catalog, Command, ObjectRef, ProductId, PruneReleases, Release, ReleaseId, RetentionChange, RetentionRule, Span, version_of,
 };
@@ -40,7 +39,6 @@ impl Admin {
         let action = if request.dry_run { Action::ReadFleet } else { Action::WriteCatalog };
         let node = self.authorize_for(caller, action, Some(&request.product))?;
         let product = id("product", &request.product, ProductId::new)?;
-        node.replica.require_version(RETENTION)?;
         let state = &node.replica.read_linearizable().await?.state;
         let only = select(state.catalog(), &product, &request.releases)?;
         let stored = state.trust().retention.get(&product).copied().unwrap_or_default();

@@ -71,11 +71,6 @@ impl Admin {
     pub async fn change_trust(&self, caller: &Caller, request: admin::ChangeTrustRequest) -> Result<admin::ChangeTrustResponse> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let mut change = TrustChange::try_from(required("change", request.change)?).map_err(codec::malformed)?;
-        if matches!(&change, TrustChange::Product { product, .. } if JoinRole::of_product(product.as_str()).is_some()) {
-            // Older nodes would not put it under review.
-            let (needed, current) = (tidegate_machine::settings::JOINING, node.replica.write_version());
-            (current >= needed).then_some(()).ok_or(RequestError::ClusterTooOld { needed, current })?;
-        }
         match &mut change {
             TrustChange::Login(_) | TrustChange::Permit(_) | TrustChange::Product { change: ProductChange::Metadata(_), .. } => {
                 return Err(RequestError::Denied("only nodes propose this change, after verifying it".to_owned()));

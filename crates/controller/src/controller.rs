@@ -68,7 +68,7 @@ fn needs_operator(state: &State, reports: &DeviceReports<'_>, command: &Command)
 }
 
 impl Controller {
-    /// A controller for tools that have no Prometheus: it takes the queries of gates to hold.
+    /// A controller for tools that have neither Prometheus nor device metrics: it takes the gates' limits on them to hold.
     #[must_use]
     pub fn offline() -> Self {
         Self { queries: Queries::assumed_to_hold(), ..Self::default() }
@@ -202,8 +202,7 @@ impl Controller {
         let catalog = state.catalog();
         let under_way = catalog.releases().values().filter(|stored| continuous::is_monitored(catalog, &stored.body));
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(needs_ledger);
-        let stale =
-            self.ledgers.update((catalog, state.settings().cluster_version), health, rollouts, self.outage, now, scan_rows_max);
+        let stale = self.ledgers.update(catalog, health, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
         (DeviceReports { catalog, health, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
     }

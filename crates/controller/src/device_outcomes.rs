@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::adaptive::{Habits, Offer, Standing, Timing, WeakProof};
@@ -100,8 +99,7 @@ pub(crate) fn estimate_outcomes(
 /// What the rollout's gate makes of devices that only time has proven. Reads all devices.
 fn weak_proof(catalog: &Catalog, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<WeakProof> {
     let stored = catalog.releases().get(release)?;
-    // Only gates that learn doubt such proof, and they require this cluster version.
-    let ledgers = Ledgers::of_one(catalog, EXPOSURE_RULES, health, RolloutView::of(catalog, stored), now);
+    let ledgers = Ledgers::of_one(catalog, health, RolloutView::of(catalog, stored), now);
     Some(ledgers.get(&stored.body)?.summary().weak_proof)
 }
 

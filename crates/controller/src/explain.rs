@@ -80,7 +80,7 @@ pub struct CellProgress {
 pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let ledgers = Ledgers::of_one(catalog, state.settings().cluster_version, health, view, now);
+    let ledgers = Ledgers::of_one(catalog, health, view, now);
     progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, queries: &Queries::default(), now }, release)
 }
 

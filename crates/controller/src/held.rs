@@ -185,9 +185,6 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let is_unconfirmed = census.healthy() == 0 && (is_hanging || census.deferred > 0);
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
-    } else if summary.barred > 0 && view.stage().is_some_and(pacing::is_paced) {
-        let problem = "unregistered devices cannot join registered ones on the roster until you raise cluster_version to 8";
-        (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
         let problem = "no admitted device has been offered the release; each must check within one bake, and report a version that can update to it";
         (HeldCause::NoOffers, problem, format!("tidegate check --product {product} --device KEY --explain"))

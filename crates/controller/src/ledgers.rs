@@ -29,7 +29,6 @@ use crate::stale::Stale;
 #[derive(Clone, Default)]
 pub(crate) struct Ledgers {
     catalog: Catalog,
-    cluster_version: u32,
     health: Health,
     pub(crate) restrictions: Restrictions,
     pub(crate) outage: Option<Outage>,
@@ -61,15 +60,9 @@ pub(crate) struct Unread {
 
 impl Ledgers {
     /// The complete ledger of one rollout. Reads all devices of its product.
-    pub(crate) fn of_one(
-        catalog: &Catalog,
-        cluster_version: u32,
-        health: &Health,
-        view: RolloutView<'_>,
-        now: Timestamp,
-    ) -> Self {
+    pub(crate) fn of_one(catalog: &Catalog, health: &Health, view: RolloutView<'_>, now: Timestamp) -> Self {
         let mut ledgers = Self::default();
-        ledgers.update((catalog, cluster_version), health, std::iter::once(view), None, now, u64::MAX);
+        ledgers.update(catalog, health, std::iter::once(view), None, now, u64::MAX);
         ledgers
     }
 
@@ -121,7 +114,7 @@ impl Ledgers {
     /// incomplete. Returns the rollouts whose inputs have changed.
     pub(crate) fn update<'a>(
         &mut self,
-        (catalog, cluster_version): (&Catalog, u32),
+        catalog: &Catalog,
         health: &Health,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
         outage: Option<Outage>,
@@ -136,8 +129,7 @@ impl Ledgers {
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
         self.overtaken = overtaken(catalog, wanted.values().flatten());
         let restrictions = previous.restrictions.at(catalog, now);
-        // An upgrade enables steps that were not due before.
-        let concerns_all = cluster_version != previous.cluster_version || !restrictions.has_same_groups(&previous.restrictions);
+        let concerns_all = !restrictions.has_same_groups(&previous.restrictions);
         let mut stale = if concerns_all { Stale::All } else { Stale::between(&previous.catalog, catalog) };
         let records = previous.catalog.records().changed_in(catalog.records());
         let records: Vec<_> = records.iter().chain(previous.restrictions.changed_devices(&restrictions)).collect();
@@ -156,7 +148,7 @@ impl Ledgers {
                 let id = &view.release().id;
                 let timing = before.get(id).and_then(|tracked| tracked.ledger.rules().timing.as_ref());
                 let learned = timing.and_then(|timing| timing.learned);
-                let rules = || Rules::of(&new, &view, cluster_version, learned);
+                let rules = || Rules::of(&new, &view, learned);
                 let mut later = continuous::successors(catalog, view.release());
                 let is_outdated = timing.is_some_and(|timing| timing.is_outdated(health, id, check_interval));
                 let is_stale = stale.contains(id) || is_outdated || later.any(|later| stale.contains(&later.id));
@@ -184,7 +176,7 @@ impl Ledgers {
             self.by_product.insert(product.clone(), kept);
         }
         (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
-        (self.outage, self.cluster_version, self.restrictions) = (outage, cluster_version, restrictions);
+        (self.outage, self.restrictions) = (outage, restrictions);
         if scan_rows_max > 0 {
             self.scan(Budget(scan_rows_max));
         }

@@ -65,17 +65,6 @@ fn evidence_of_the_last_stage_is_stored() {
 }
 
 #[test]
-fn older_cluster_versions_use_the_leaders_counts() {
-    let mut runner = Runner::new();
-    runner.state = runner.state.at_cluster_version(1);
-    let gate = Gate { max_failures: Some(2), ..sample(1) };
-    runner.apply(vec![Spec::Policy(canary("r1", gate))]).act("r1", crate::support::PUBLISH);
-    runner.sees(0..4, &[]).reported(0..2, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
-    assert!(runner.release("r1").rollout.evidence.is_empty());
-    assert_eq!(counted(&runner), (2, 0, 2));
-}
-
-#[test]
 fn g_67_a_stage_passes_when_the_floor_is_reached() {
     let gate = Gate { min_success_share: Some(share(50)), bake: minutes(60), ..sample(10) };
     let mut runner = Runner::with(canary("r1", gate.clone()));

@@ -129,16 +129,6 @@ fn an_offer_does_not_change_the_previous_release_of_an_older_attempt() {
 }
 
 #[test]
-fn a_late_offer_does_not_undo_a_success_on_nodes_that_ignore_its_time() {
-    let (mut runner, mut sighting) = (runner(), offer("d9", "r0"));
-    runner.at(5).reported(9..10, "r1", Succeeded);
-    assert_eq!(runner.health.reconcile(runner.state.catalog(), &mut sighting, Some(after(4)), runner.now), None);
-    runner.health.prepare_undated_sighting(&mut sighting);
-    runner.health.record_undated_sighting(&sighting, runner.now);
-    assert_eq!(history(&runner, "d9")[0], Some(release_id("r1")));
-}
-
-#[test]
 fn a_device_that_obeys_a_revert_has_not_failed() {
     for (revert_to, implied) in [(None, Some(RolledBackLocally)), (Some(release_id("r0")), None)] {
         let mut runner = runner();

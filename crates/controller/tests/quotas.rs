@@ -73,18 +73,6 @@ fn the_cause_ends_with_its_hold_although_another_freeze_remains() {
 }
 
 #[test]
-fn an_older_cluster_version_reports_the_cause_without_storing_it() {
-    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
-    runner.state = runner.state.at_cluster_version(5);
-    runner.controller.is_log_full = true;
-    for command in runner.controller.due(&runner.state, &runner.health, runner.now) {
-        runner.propose("controller", command).unwrap();
-    }
-    runner.settle();
-    assert_eq!(causes(&runner), [None, Some(HeldCause::ReportsRefused)]);
-}
-
-#[test]
 fn a_stage_does_not_bake_while_the_log_is_full() {
     let mut runner = rollout(Gate { bake: Span::from_secs(HOUR), ..Gate::default() });
     let mut set_full = |is_full, at| {

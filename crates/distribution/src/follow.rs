@@ -197,10 +197,11 @@ impl<S: Sink> Following<S> {
         let mut client = self.upstreams.connect(number).await?;
         let opened = self.platform.clock.boot();
         let (requests, receiver) = mpsc::channel(PROBES_MAX + 1);
-        let open = edge::FollowOpen { enforces_trust: true, name: self.name.clone(), ..self.replica.open() };
+        let open = edge::FollowOpen { name: self.name.clone(), ..self.replica.open() };
         let open = edge::FollowRequest { message: Some(edge::follow_request::Message::Open(open)) };
         requests.try_send(open).expect("an empty channel has capacity");
         let mut request = self.upstreams.authorized(ReceiverStream::new(receiver));
+        // An upstream that is not upgraded yet would otherwise send whole rosters.
         request.metadata_mut().insert(crate::roster_deltas::HEADER, tonic::metadata::MetadataValue::from_static("1"));
         let responses = client.follow(request).await?;
         Ok(Session {

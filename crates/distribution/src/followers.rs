@@ -15,21 +15,13 @@ const NAME_CHARS_MAX: usize = 64;
 #[derive(Default)]
 pub struct Followers {
     connected: Mutex<Vec<Weak<Registration>>>,
-    /// When each outdated one last connected. It disconnects whenever it rejects the catalog.
+    /// When each outdated one was last refused.
     outdated: Mutex<BTreeMap<String, Instant>>,
-}
-
-/// Whether a follower knows everything that the catalog of this build can contain.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Build {
-    Current,
-    Outdated,
 }
 
 /// One follower. Dropping it removes it from the list.
 pub(crate) struct Registration {
     name: String,
-    build: Build,
     probed: Mutex<(u64, Instant)>,
 }
 
@@ -45,26 +37,25 @@ impl Followers {
         self.connected.lock().expect("no panic happens under this lock").iter().filter_map(Weak::upgrade).map(status).collect()
     }
 
-    /// The names of those that run an older build, and are connected or have just tried to.
+    /// The names of those that were just refused, because they run an older build.
     #[must_use]
     pub fn outdated(&self) -> Vec<String> {
-        let mut recent = self.outdated.lock().expect("no panic happens under this lock").clone();
-        recent.retain(|_, at| at.elapsed() < OUTDATED_LISTED_FOR);
-        let connected = self.connected.lock().expect("no panic happens under this lock");
-        let connected = connected.iter().filter_map(Weak::upgrade).filter(|it| it.build == Build::Outdated);
-        recent.extend(connected.map(|it| (it.name.clone(), Instant::now())));
-        recent.into_keys().collect()
+        let outdated = self.outdated.lock().expect("no panic happens under this lock");
+        outdated.iter().filter(|(_, at)| at.elapsed() < OUTDATED_LISTED_FOR).map(|(name, _)| name.clone()).collect()
     }
 
-    pub(crate) fn register(&self, name: &str, build: Build) -> Arc<Registration> {
-        let name: String = name.chars().take(NAME_CHARS_MAX).collect();
+    pub(crate) fn record_outdated(&self, name: &str) {
         let mut outdated = self.outdated.lock().expect("no panic happens under this lock");
-        outdated.retain(|other, at| *other != name && at.elapsed() < OUTDATED_LISTED_FOR);
-        if build == Build::Outdated && outdated.len() < OUTDATED_FOLLOWERS_MAX {
-            outdated.insert(name.clone(), Instant::now());
+        outdated.retain(|_, at| at.elapsed() < OUTDATED_LISTED_FOR);
+        if outdated.len() < OUTDATED_FOLLOWERS_MAX {
+            outdated.insert(name.chars().take(NAME_CHARS_MAX).collect(), Instant::now());
         }
-        drop(outdated);
-        let follower = Arc::new(Registration { name, build, probed: Mutex::new((0, Instant::now())) });
+    }
+
+    pub(crate) fn register(&self, name: &str) -> Arc<Registration> {
+        let name: String = name.chars().take(NAME_CHARS_MAX).collect();
+        self.outdated.lock().expect("no panic happens under this lock").remove(&name);
+        let follower = Arc::new(Registration { name, probed: Mutex::new((0, Instant::now())) });
         let mut all = self.connected.lock().expect("no panic happens under this lock");
         all.retain(|other| other.strong_count() > 0);
         all.push(Arc::downgrade(&follower));
@@ -85,12 +76,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_outdated_follower_is_listed_until_it_is_upgraded_or_stays_away() {
         let followers = Followers::default();
-        let _connected = [followers.register("current", Build::Current), followers.register("connected", Build::Outdated)];
-        ["gone", "upgraded"].into_iter().for_each(|name| drop(followers.register(name, Build::Outdated)));
-        assert_eq!(followers.outdated(), ["connected", "gone", "upgraded"]);
-        drop(followers.register("upgraded", Build::Current));
-        assert_eq!(followers.outdated(), ["connected", "gone"]);
+        ["gone", "upgraded"].into_iter().for_each(|name| followers.record_outdated(name));
+        assert_eq!(followers.outdated(), ["gone", "upgraded"]);
+        drop(followers.register("upgraded"));
+        assert_eq!(followers.outdated(), ["gone"]);
         tokio::time::advance(OUTDATED_LISTED_FOR).await;
-        assert_eq!(followers.outdated(), ["connected"]);
+        assert!(followers.outdated().is_empty());
     }
 }

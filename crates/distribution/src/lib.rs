@@ -46,3 +46,7 @@ pub use status_stream::{StatusSender, StatusStream, status_stream};
 pub use stops::{Stop, StopCode, Subject};
 pub use trust::Guards;
 pub use upstream::{Authorization, StreamError, Upstreams};
+
+/// The revision of the rules by which edges decide. Raise it when an edge of the previous release would answer differently: such an
+/// edge is refused, and offers nothing.
+pub const REVISION: u32 = 1;

@@ -22,9 +22,9 @@ pub const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 pub const STOP_AHEAD_BYTES: usize = 16 * 1024;
 /// Entries per stop list. Further stops take effect with the catalog changes.
 pub const STOPS_MAX: usize = 10_000;
-/// For how long a node lists a follower of an older build after it has connected. That covers its delay between retries.
+/// For how long a node lists a follower of an older build after refusing it. That covers its delay between retries.
 pub const OUTDATED_LISTED_FOR: Duration = Duration::from_secs(120);
-/// Such followers that a node remembers. Further ones are listed only while they are connected.
+/// Such followers that a node remembers. Further ones are not listed.
 pub const OUTDATED_FOLLOWERS_MAX: usize = 64;
 /// Timeout for a follower's first message.
 pub const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -203,7 +203,13 @@ impl Replica {
             stamp: Some(encode_stamp(verified.cluster_id, verified.stamp)),
             roots: Some(self.scope.roots(&verified.roots)),
         });
-        edge::FollowOpen { products: self.scope.names(), have, ..Default::default() }
+        edge::FollowOpen {
+            products: self.scope.names(),
+            have,
+            name: String::new(),
+            enforces_trust: true,
+            revision: crate::REVISION,
+        }
     }
 
     /// Applies one message.

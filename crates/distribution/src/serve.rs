@@ -12,18 +12,18 @@ use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::fetch_snapshot_response as fetch;
 use tidegate_proto::edge::v1::follow_response::Message;
 use tidegate_proto::edge::v1::snapshot_service_server::SnapshotService;
-use tidegate_proto::types::v1 as types;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::REVISION;
 use crate::batch::Batch;
 use crate::follow_error::FollowError;
-use crate::followers::{Build, Registration};
+use crate::followers::Registration;
 use crate::full_snapshot::{self, FullSnapshot};
 use crate::limits::{FIRST_MESSAGE_TIMEOUT, FOLLOW_BUFFER_MAX, STOP_AHEAD_BYTES};
 use crate::monitoring_age;
 use crate::origin::{Origin, StampedCatalog};
-use crate::roster_deltas::{self, SentRosters};
+use crate::roster_deltas::SentRosters;
 use crate::scope::Scope;
 use crate::shutdown::is_true;
 use crate::stamp::encode_stamp;
@@ -103,13 +103,17 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
     async fn follow(&self, request: Request<Streaming<edge::FollowRequest>>) -> Result<Response<Self::FollowStream>, Status> {
         let refuse = |refused| self.0.status(refused);
         let limit = self.limit(&request).clone();
-        let rosters = request.metadata().contains_key(roster_deltas::HEADER).then(SentRosters::default);
         let mut requests = request.into_inner();
         let first = tokio::time::timeout(FIRST_MESSAGE_TIMEOUT, requests.message()).await;
         let first = first.map_err(|_| refuse(first_must_open()))??;
         let Some(edge::follow_request::Message::Open(open)) = first.and_then(|request| request.message) else {
             return Err(refuse(first_must_open()));
         };
+        if open.revision < REVISION {
+            self.0.followers().inspect(|followers| followers.record_outdated(&open.name));
+            let rule = format!("must be at least {REVISION}: this edge is too old, upgrade it");
+            return Err(refuse(FollowError::Field { field: "revision", value: open.revision.to_string(), rule }));
+        }
         let scope = Scope::read(&open.products, &limit).map_err(refuse)?;
         let slot = self.0.slot().map_err(refuse)?;
         let (sender, stream) = status_stream(FOLLOW_BUFFER_MAX);
@@ -117,9 +121,7 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         let task = async move {
             let _slot = slot;
             let upstream_stops = origin.stops();
-            // Every follower that knows cluster version 8 requests roster deltas.
-            let build = if rosters.is_some() { Build::Current } else { Build::Outdated };
-            let registration = origin.followers().map(|followers| followers.register(&open.name, build));
+            let registration = origin.followers().map(|followers| followers.register(&open.name));
             let mut follower = Follower {
                 origin: Arc::clone(&origin),
                 scope,
@@ -127,9 +129,8 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
                 sent: 0,
                 epoch: 0,
                 stops_sent: 0,
-                enforces_trust: open.enforces_trust,
                 guards_sent: None,
-                rosters,
+                rosters: SentRosters::default(),
                 upstream_stops,
                 registration,
             };
@@ -169,10 +170,8 @@ struct Follower<O> {
     sent: u64,
     /// Stops up to this config version have been sent, as part of changes or ahead of them.
     stops_sent: u64,
-    enforces_trust: bool,
     guards_sent: Option<Guards>,
-    /// `None` if the follower needs whole rosters.
-    rosters: Option<SentRosters>,
+    rosters: SentRosters,
     /// Stops that the origin received from its own upstream.
     upstream_stops: watch::Receiver<Arc<[Stop]>>,
 }
@@ -241,9 +240,6 @@ impl<O: Origin> Follower<O> {
 
     async fn send_guards(&mut self) -> Result<(), FollowError> {
         let guards = self.origin.guards();
-        if !self.enforces_trust {
-            return guards.refuse_old_follower(&self.scope);
-        }
         for update in guards.updates(self.guards_sent.as_ref(), &self.scope) {
             self.send(Message::Trust(update)).await?;
         }
@@ -309,7 +305,7 @@ impl<O: Origin> Follower<O> {
     }
 
     fn delta(&mut self, base: u64, batch: &Batch, current: &StampedCatalog) -> edge::Delta {
-        delta(self.origin.cluster_id(), base, batch, current, &self.scope, self.rosters.as_mut())
+        delta(self.origin.cluster_id(), base, batch, current, &self.scope, &mut self.rosters)
     }
 
     /// Sends new stops in the middle of a long transfer.
@@ -373,10 +369,9 @@ pub(crate) fn delta(
     batch: &Batch,
     current: &StampedCatalog,
     scope: &Scope,
-    mut rosters: Option<&mut SentRosters>,
+    rosters: &mut SentRosters,
 ) -> edge::Delta {
-    let encode = |change| rosters.as_mut().map_or_else(|| types::Change::from(change), |rosters| rosters.encode(change));
-    let changes = scope.changes(batch, &current.catalog).map(encode).collect();
+    let changes = scope.changes(batch, &current.catalog).map(|change| rosters.encode(change)).collect();
     let is_current = current.stamp.config_version == batch.config_version;
     let applied_index = if is_current { current.stamp.applied_index } else { 0 };
     let stamp = encode_stamp(cluster_id, Stamp { config_version: batch.config_version, applied_index, ..current.stamp });

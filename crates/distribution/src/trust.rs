@@ -2,12 +2,11 @@
 //! catalog.
 
 use tidegate_eligibility::Stamp;
-use tidegate_model::{IdentityMode, TrustTable};
+use tidegate_model::TrustTable;
 use tidegate_proto::Malformed;
 use tidegate_proto::edge::v1::TrustUpdate;
 use tidegate_proto::types::v1::GuardedProduct;
 
-use crate::follow_error::FollowError;
 use crate::scope::Scope;
 use crate::stamp::encode_stamp;
 
@@ -67,16 +66,6 @@ impl Guards {
         }));
         merged
     }
-
-    /// Fails if a follower that knows no guards would serve or forward what they forbid.
-    pub(crate) fn refuse_old_follower(&self, scope: &Scope) -> Result<(), FollowError> {
-        let guarded =
-            self.products.iter().find(|(product, trust)| scope.admits(Some(product)) && trust.identity >= IdentityMode::Reports);
-        let rule = || "requires device identity, which this edge is too old to enforce: upgrade the edge".to_owned();
-        guarded.map_or(Ok(()), |(product, _)| {
-            Err(FollowError::Field { field: "products", value: product.to_string(), rule: rule() })
-        })
-    }
 }
 
 #[cfg(test)]
@@ -84,7 +73,7 @@ impl Guards {
 mod tests {
     use std::sync::Arc;
 
-    use tidegate_model::{ProductId, ProductTrust};
+    use tidegate_model::{IdentityMode, ProductId, ProductTrust};
 
     use super::*;
 
@@ -102,9 +91,8 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_gets_and_must_enforce_only_its_own_products() {
+    fn a_follower_gets_the_guards_of_only_its_own_products() {
         let (current, all, other) = (guards(1, 5), Scope::default(), Scope::of([ProductId::new("app").unwrap()].into()));
         assert_eq!([&all, &other].map(|scope| current.updates(Some(&guards(1, 4)), scope).len()), [2, 0]);
-        assert_eq!([&all, &other].map(|scope| current.refuse_old_follower(scope).is_ok()), [false, true]);
     }
 }

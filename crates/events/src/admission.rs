@@ -31,8 +31,8 @@ impl Events {
         events: Vec<InstallEvent>,
         token_of: impl Fn(usize) -> &'t DeviceToken,
     ) -> Result<IngestCounts> {
-        // Devices forget acknowledged events, so they need the durable log, and must not be judged by outdated tokens.
-        if !self.uses_log() || self.replica.consensus.freshness().ensure_fresh(self.replica.config.max_staleness).await.is_err() {
+        // Devices forget acknowledged events, so they must not be judged by outdated tokens.
+        if self.replica.consensus.freshness().ensure_fresh(self.replica.config.max_staleness).await.is_err() {
             return Err(RequestError::NoLeader);
         }
         if event_rules::check_senders(self.replica.published()?.state.catalog(), &events).is_err() {
@@ -98,7 +98,7 @@ impl Events {
                 let published = self.replica.snapshots.load();
                 self.records.with_replicated(|health| pending.next_slice(&published.state, health, now, &self.shed))?
             };
-            let stored = self.replicate_events(slice, now).await?;
+            let stored = self.ingest_events(slice).await?;
             total.accepted += stored.accepted;
             total.duplicates += stored.duplicates;
             total.unattributed += stored.unattributed;
@@ -133,7 +133,7 @@ impl Events {
                     self.watch_boot(&sighting);
                     let is_verified = guards.get(&*sighting.product).is_some_and(|trust| trust.identity > IdentityMode::Off);
                     record_issuer(&mut sighting, is_verified && cause.is_none());
-                    admitted.push(without_token(sighting, self.replica.cluster_version()));
+                    admitted.push(without_token(sighting));
                 }
                 Err(reason) => discarded.push((sighting, reason)),
             }
@@ -147,7 +147,7 @@ impl Events {
             match reason {
                 Discard::Unauthenticated(cause) => {
                     self.discards.count_check(&sighting, cause, self.replica.now());
-                    unverified.push(without_token(sighting, self.replica.cluster_version()));
+                    unverified.push(without_token(sighting));
                 }
                 Discard::UnknownDevice => self.sightings.count_dropped(DropReason::UnknownDevice, 1),
                 Discard::Decommissioned => {}
@@ -161,11 +161,7 @@ impl Events {
     pub async fn record_operator_sighting(&self, sighting: Sighting) -> Result<()> {
         let verdict =
             admit(rules(&*self.replica.published()?, self.replica.now()), &sighting.product, &sighting.device, Sender::Operator);
-        if verdict.is_err() {
-            Ok(())
-        } else {
-            self.replicate_sightings(vec![without_token(sighting, self.replica.cluster_version())]).await
-        }
+        if verdict.is_err() { Ok(()) } else { self.replicate_sightings(vec![without_token(sighting)]).await }
     }
 
     /// Records this node's queued sightings at shutdown. Call it after the last check, while the event log still runs.
@@ -226,16 +222,12 @@ fn record_issuer(sighting: &mut Sighting, is_proven: bool) {
     attributes.insert(ISSUER_ATTRIBUTE.to_owned(), issuer);
 }
 
-fn without_token(sighting: Sighting, cluster_version: u32) -> wire::Sighting {
+fn without_token(sighting: Sighting) -> wire::Sighting {
     let Sighting { product, device, mut attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
         sighting;
     let check_interval_ms = attributes.remove(tidegate_model::cadence::INTERVAL_ATTRIBUTE).and_then(|ms| ms.parse().ok());
     let keeps_changing = attributes.remove(tidegate_model::cadence::CHANGING_ATTRIBUTE).is_some();
     attributes.remove(BOOT_ATTRIBUTE);
-    if cluster_version < tidegate_machine::settings::EXPOSURE_RULES {
-        // Older nodes would store them as attributes, and log every change.
-        attributes.retain(|name, _| !tidegate_model::metrics::is_metric(name));
-    }
     wire::Sighting {
         product,
         device,

@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use tidegate_consensus::Frozen;
-use tidegate_machine::settings::FLEET_STORE;
 use tidegate_replica::{RequestError, Result};
 use tokio::time::Instant;
 
@@ -12,31 +11,24 @@ use crate::events::Events;
 use crate::limits::BACKUP_BARRIER_TIMEOUT;
 
 impl Events {
-    /// The state of the event log with everything that was acknowledged before the call; `None` if the cluster has no event log yet.
-    pub async fn freeze_for_backup(&self) -> Result<Option<Box<dyn Frozen>>> {
-        // A lagging node may not know yet that the cluster has an event log.
-        self.replica.read_linearizable().await?;
-        if !self.uses_log() {
-            return Ok(None);
-        }
+    /// The state of the event log with everything that was acknowledged before the call.
+    pub async fn freeze_for_backup(&self) -> Result<Box<dyn Frozen>> {
         self.ensure_loaded().await?;
         self.log.read_index(Instant::now() + BACKUP_BARRIER_TIMEOUT).await.map_err(|error| RequestError::NotServing {
             reason: format!("cannot read the event log: {error}; a backup with --no-fleet-state does not need it"),
         })?;
         let (cluster_id, epoch) = (self.replica.config.cluster_id, self.replica.published()?.state.epoch());
-        if self.replica.cluster_version() >= FLEET_STORE {
-            let (records, archive) = (Arc::clone(&self.records), Arc::clone(&self.archive));
-            let freeze = move || {
-                let purged_erasures = archive.store.scrub_state().map_err(io::Error::other)?.generation;
-                records.freeze_files(cluster_id, epoch, purged_erasures)
-            };
-            match self.replica.blocking("fleet store backup", freeze).await? {
-                Ok(Some(copy)) => return Ok(Some(Box::new(copy))),
-                Ok(None) => {}
-                // A backup must also work on a full disk.
-                Err(error) => tracing::warn!(%error, "cannot copy the files of the fleet store, backing up its rows instead"),
-            }
+        let (records, archive) = (Arc::clone(&self.records), Arc::clone(&self.archive));
+        let freeze = move || {
+            let purged_erasures = archive.store.scrub_state().map_err(io::Error::other)?.generation;
+            records.freeze_files(cluster_id, epoch, purged_erasures)
+        };
+        match self.replica.blocking("fleet store backup", freeze).await? {
+            Ok(Some(copy)) => return Ok(Box::new(copy)),
+            Ok(None) => {}
+            // A backup must also work on a full disk.
+            Err(error) => tracing::warn!(%error, "cannot copy the files of the fleet store, backing up its rows instead"),
         }
-        Ok(Some(Box::new(self.records.freeze(cluster_id, epoch))))
+        Ok(Box::new(self.records.freeze(cluster_id, epoch)))
     }
 }

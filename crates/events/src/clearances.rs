@@ -1,14 +1,11 @@
 //! Keeps the evidence in step with commands: an operator can clear a device's failures.
 
-use tidegate_machine::State;
-use tidegate_machine::settings::EVENT_LOG;
-use tidegate_model::{Catalog, CatalogChange, Command, DeviceKey, Release, Transition, Verb};
+use tidegate_model::{Catalog, Command, DeviceKey, Release, Transition, Verb};
 use tidegate_proto::peer::v1::Evidence;
 use tidegate_proto::storage::v1::Clearance;
-use tidegate_replica::{ApplyObserver, RequestError, Result, Write};
+use tidegate_replica::{RequestError, Result, Write};
 
 use crate::events::Events;
-use crate::records::Records;
 
 impl Events {
     /// Removes from the evidence what `write` clears. This must succeed before the write, or the controller would hold the device again.
@@ -21,7 +18,7 @@ impl Events {
             let (product, bundle) = (release.product.to_string(), release.bundle.to_string());
             clearances.push(Clearance { product, device: device.to_string(), bundle });
         });
-        if clearances.is_empty() || !self.uses_log() {
+        if clearances.is_empty() {
             return Ok(has_failures);
         }
         match self.replica.dry_run(write.clone()).await {
@@ -34,18 +31,6 @@ impl Events {
             self.ingest(Evidence { clearances, ..Evidence::default() }).await?;
         }
         Ok(has_failures)
-    }
-}
-
-/// Maintains the in-memory evidence. The event log depends on nothing but its own entries.
-impl ApplyObserver for Records {
-    fn applied(&self, state: &State, command: &Command, changes: &[CatalogChange]) {
-        if state.settings().cluster_version < EVENT_LOG {
-            self.learn(changes, state.log_time());
-            for_each_cleared(command, state.catalog(), &mut |release, device| {
-                self.clear(&release.product, device, &release.bundle)
-            });
-        }
     }
 }
 

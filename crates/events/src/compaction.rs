@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tidegate_consensus::SnapshotStatus;
-use tidegate_machine::settings::FLEET_STORE;
 
 use crate::events::Events;
 use crate::limits::{LOG_BYTES_MIN, SNAPSHOT_CHECK_INTERVAL, SNAPSHOT_ENTRIES_MIN};
@@ -14,8 +13,7 @@ pub(crate) async fn run(service: Arc<Events>) {
         let status = service.log.status();
         // Until a snapshot refers to the store, a restart would rebuild it.
         let has_new_store = service.records.store().is_some_and(|store| store.files().is_some() && !store.is_referenced());
-        let is_first = has_new_store && service.replica.cluster_version() >= FLEET_STORE;
-        if is_first || is_due(status.applied_index.saturating_sub(status.snapshot_index), service.log.snapshot_status()) {
+        if has_new_store || is_due(status.applied_index.saturating_sub(status.snapshot_index), service.log.snapshot_status()) {
             service.log.build_snapshot().await;
         }
     }

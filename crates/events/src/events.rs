@@ -9,7 +9,6 @@ use tidegate_controller::status::RecentWaits;
 use tidegate_controller::{Controller, Health};
 use tidegate_gateway::Sightings;
 use tidegate_machine::State;
-use tidegate_machine::settings::{EVENT_LOG, PROTOCOLS};
 use tidegate_model::Timestamp;
 use tidegate_proto::peer::v1::Evidence;
 use tidegate_proto::storage::v1::RegisterWrite;
@@ -59,22 +58,16 @@ pub struct Events {
 }
 
 impl Events {
-    /// Whether the cluster version lets the cluster use the event log.
-    #[must_use]
-    pub fn uses_log(&self) -> bool {
-        self.replica.cluster_version() >= EVENT_LOG
-    }
-
     /// Whether the evidence and the registers may be used. Otherwise they are partial, or come from a failed read.
     #[must_use]
     pub fn is_loaded(&self) -> bool {
-        self.availability.is_loaded() || !self.uses_log()
+        self.availability.is_loaded()
     }
 
     /// Why the fleet state cannot be used, with the progress of loading; `None` if it can.
     #[must_use]
     pub fn unavailable_reason(&self) -> Option<String> {
-        self.availability.reason().filter(|_| self.uses_log())
+        self.availability.reason()
     }
 
     /// Fails with a retryable error unless the fleet state is loaded. Just after a start it waits, because a small fleet loads soon.
@@ -109,7 +102,7 @@ impl Events {
     /// What this node knows about devices. Valid only if it [is loaded](Self::is_loaded).
     #[must_use]
     pub fn evidence(&self) -> Health {
-        if self.uses_log() { self.records.replicated() } else { self.records.in_memory() }
+        self.records.replicated()
     }
 
     /// The size of the files that hold this node's devices, attempts and event ids.
@@ -168,14 +161,12 @@ impl Events {
 
     /// Waits until the registers have every write that was acknowledged [`REGISTER_STALENESS_MAX`] ago. Usually they do, at no cost.
     pub async fn sync_registers_recent(&self) -> Result<()> {
-        self.replica.require_version(PROTOCOLS)?;
         self.ensure_loaded().await?;
         self.log.freshness().ensure_fresh(REGISTER_STALENESS_MAX).await.map(drop).map_err(|_| RequestError::NotConfirmed)
     }
 
     /// Waits until the registers have every write that was acknowledged before the call.
     pub async fn sync_registers(&self) -> Result<()> {
-        self.replica.require_version(PROTOCOLS)?;
         self.ensure_loaded().await?;
         self.log.read_index(Instant::now() + PEER_TIMEOUT).await?;
         Ok(())
@@ -189,7 +180,6 @@ impl Events {
 
     /// Compare-and-set of a register; `false` on a conflict. After an error the write may still take effect.
     pub async fn write_register(&self, write: RegisterWrite) -> Result<bool> {
-        self.replica.require_version(PROTOCOLS)?;
         self.ensure_loaded().await?;
         self.records
             .with_replicated(|health| check_register(&self.replica.snapshots.load().state, health, &write, &self.shed))?;
@@ -198,7 +188,7 @@ impl Events {
             Some(&registers::status::WRITTEN) => Ok(true),
             Some(&registers::status::CONFLICT) => Ok(false),
             Some(_) => Err(RequestError::Busy),
-            // An older build leads the log, or its response was lost.
+            // The leader's response was lost.
             None => Err(RequestError::NoLeader),
         }
     }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::limits::ERASURES_MAX;
 use tidegate_model::{DeviceKey, ProductId};
 use tidegate_proto::peer::v1::Evidence;
@@ -16,7 +15,6 @@ use crate::limits::{REMOVAL_DEVICES_MAX, UNMATCHED_ERASURES_MAX};
 impl Events {
     /// Erases all that these devices have reported. Totals remain. Repeating it is harmless.
     pub async fn forget_devices(&self, product: &ProductId, devices: Vec<DeviceKey>) -> Result<()> {
-        self.replica.require_version(FLEET_LIMITS)?;
         self.ensure_loaded().await?;
         if devices.len() > REMOVAL_DEVICES_MAX {
             return Err(RequestError::field(
@@ -54,7 +52,7 @@ impl Events {
 
     /// Erases the state of those of these products that do not exist.
     pub async fn forget_products(&self, products: &[ProductId]) -> Result<()> {
-        if products.is_empty() || self.replica.cluster_version() < FLEET_LIMITS {
+        if products.is_empty() {
             return Ok(());
         }
         self.ensure_loaded().await?;

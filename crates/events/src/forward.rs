@@ -116,7 +116,7 @@ fn chunks<M: prost::Message>(messages: Vec<M>) -> Vec<Vec<M>> {
     chunks
 }
 
-pub(crate) fn decode_ingested(response: &[u8]) -> Result<TakenIn> {
+fn decode_ingested(response: &[u8]) -> Result<TakenIn> {
     match decode_response(response) {
         Some(answer::Kind::TakenIn(ingested)) => Ok(ingested),
         Some(_) | None => Err(RequestError::NoLeader),

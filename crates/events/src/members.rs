@@ -45,10 +45,7 @@ pub(crate) async fn run(service: Arc<Events>) {
             } else {
                 service.sync_members(&mut absent).await;
             }
-        } else if leader_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY)
-            && service.uses_log()
-            && service.is_loaded()
-        {
+        } else if leader_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY) && service.is_loaded() {
             service.initialize_log(&service.replica.consensus).await;
         }
     }
@@ -129,7 +126,7 @@ impl Events {
         if member.id == self.log.node() {
             return self.ensure_loaded().await.is_ok();
         }
-        !self.uses_log() || self.discover(member, Instant::now() + PEER_TIMEOUT).await.is_some()
+        self.discover(member, Instant::now() + PEER_TIMEOUT).await.is_some()
     }
 
     /// Whether the node has a vote in the event log.
@@ -159,7 +156,7 @@ impl Events {
     async fn add(&self, member: &Member, deadline: Instant) -> Result<(), ChangeError> {
         match self.log.discover(&member.peer_addr, deadline).await {
             Ok(found) if found.id == member.id => self.log.add_learner(found, deadline).await,
-            // The node is unreachable or runs an older build.
+            // The node is unreachable.
             Ok(_) | Err(_) => Err(ChangeError::NoMember { node: member.id }),
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_check::{MonitoringGap, ceil_ms, is_monitored};
-use tidegate_consensus::{Handle, Priority, RpcError, RpcRejection, Target};
+use tidegate_consensus::{Handle, Priority, RpcRejection, Target};
 use tidegate_controller::is_any_rollout_gated;
 use tidegate_gateway::MonitoringProof;
 use tidegate_proto::peer::v1::{MonitoringProbe, answer, question};
@@ -93,11 +93,10 @@ impl Events {
     }
 
     async fn probe_recording(&self) -> Option<Duration> {
-        // Freshness comes first: while the catalog is replayed, its cluster version may still predate the event log.
         if !self.replica.is_fresh() || !self.is_loaded() {
             return None;
         }
-        if self.uses_log() { probe(&self.log, question::Kind::Recording).await } else { Some(Duration::ZERO) }
+        probe(&self.log, question::Kind::Recording).await
     }
 
     async fn confirm_recording(&self, deadline: Instant) -> Option<Duration> {
@@ -108,9 +107,7 @@ impl Events {
 
     async fn confirm_judging(&self, deadline: Instant) -> Option<Duration> {
         self.replica.consensus.confirm_writable(Priority::Emergency, deadline).await.ok()?;
-        if self.uses_log() {
-            self.log.read_index(deadline).await.ok()?;
-        }
+        self.log.read_index(deadline).await.ok()?;
         self.monitor.controller.age()
     }
 
@@ -133,15 +130,7 @@ impl Events {
 /// Probes the leader of a group, and returns the age of its proof.
 async fn probe(group: &Handle, kind: fn(MonitoringProbe) -> question::Kind) -> Option<Duration> {
     let deadline = Instant::now() + PEER_TIMEOUT;
-    match group.call(Target::Leader, encode_request(kind(MonitoringProbe {})), deadline).await {
-        Ok(response) => {
-            let answer::Kind::MonitoringAgeMs(age_ms) = decode_response(&response)? else { return None };
-            Some(Duration::from_millis(age_ms))
-        }
-        // A leader of an older build can only show that it has a quorum.
-        Err(RpcError::Refused { refused: RpcRejection::Invalid { .. }, .. }) => {
-            group.read_index(deadline).await.ok().map(|_| Duration::ZERO)
-        }
-        Err(_) => None,
-    }
+    let response = group.call(Target::Leader, encode_request(kind(MonitoringProbe {})), deadline).await.ok()?;
+    let answer::Kind::MonitoringAgeMs(age_ms) = decode_response(&response)? else { return None };
+    Some(Duration::from_millis(age_ms))
 }

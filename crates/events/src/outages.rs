@@ -40,9 +40,6 @@ impl Events {
 
     /// The latest outage. One that still lasts ends at `now`, so the controller need not wait for a probe.
     pub(crate) fn latest_outage(&self, now: Timestamp) -> Option<Outage> {
-        if !self.uses_log() {
-            return None;
-        }
         let Observed { available_at, ended } = *self.outages.observed();
         let length = available_at.map_or_else(
             // Only the log tells what happened before the start. `keep_alive` bounds the error.

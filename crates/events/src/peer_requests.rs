@@ -48,10 +48,9 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
     })
 }
 
-/// Requests on the connections of the configuration's group: for its leader, or from before the event log.
+/// Requests on the connections of the configuration's group.
 pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::Kind) -> Handled {
     Ok(match request {
-        question::Kind::Evidence(evidence) => answer::Kind::TakenIn(events.ingest_in_memory(evidence).map_err(peer::invalid)?),
         question::Kind::FleetDigests(_) => {
             let digests = if events.is_loaded() { events.fleet_digests() } else { Vec::new() };
             if !digests.is_empty() && events.finds_store_damage().await {

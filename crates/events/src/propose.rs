@@ -6,7 +6,6 @@ use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
 use tidegate_controller::{Attribution, Event, EventKind, Health};
 use tidegate_machine::State;
-use tidegate_machine::settings::FLEET_STORE;
 use tidegate_model::{Catalog, RolloutState, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
@@ -43,8 +42,6 @@ struct Draft<'a> {
     at: Timestamp,
     catalog: &'a Catalog,
     health: &'a Health,
-    /// Whether all nodes compare the time of a check with the device's reports.
-    orders_checks: bool,
     news: NewsFilter<'a>,
     unnamed: UnnamedReleases,
     attributions: Vec<Attribution>,
@@ -64,7 +61,6 @@ impl<'a> Draft<'a> {
             at,
             catalog,
             health,
-            orders_checks: state.settings().cluster_version >= FLEET_STORE,
             news,
             unnamed: UnnamedReleases::default(),
             attributions: Vec::new(),
@@ -107,10 +103,7 @@ impl<'a> Draft<'a> {
                 }
                 other => self.inferred.extend(other.filter(|event| budget.admit_inferred(event, self.at))),
             }
-            if !self.orders_checks {
-                self.health.prepare_undated_sighting(&mut sighting);
-            }
-            self.extension.orders_checks = self.orders_checks;
+            self.extension.orders_checks = true;
             codec::add_sighting(&mut self.entry, &mut self.extension, sighting);
         }
         self.entry.clearances.extend(evidence.clearances);

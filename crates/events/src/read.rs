@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tidegate_machine::settings::EVENT_LOG;
 use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::EventBlock;
@@ -74,15 +73,14 @@ impl Page {
 }
 
 impl Events {
-    /// The position of the newest event on this node. Fails if the cluster has no event log yet.
-    pub fn newest_position(&self) -> Result<u64> {
-        self.replica.require_version(EVENT_LOG)?;
-        Ok(self.archive.newest())
+    /// The position of the newest event on this node.
+    #[must_use]
+    pub fn newest_position(&self) -> u64 {
+        self.archive.newest()
     }
 
     /// Fails unless the fleet state is loaded. A linearizable read also needs a quorum, and waits for every acknowledged event.
     pub async fn read_barrier(&self, consistency: i32) -> Result<()> {
-        self.replica.require_version(EVENT_LOG)?;
         self.ensure_loaded().await?;
         if !is_linearizable(consistency)? {
             return Ok(());
@@ -96,7 +94,6 @@ impl Events {
     /// Up to `events_max` matching events after a position, or from the oldest retained one. Fails with
     /// [`RequestError::EventsCompacted`] if the next event was deleted. Erased events are skipped.
     pub async fn events_after(&self, after: Option<u64>, filter: &EventFilter, events_max: usize) -> Result<Page> {
-        self.replica.require_version(EVENT_LOG)?;
         self.ensure_loaded().await?;
         let next = match after {
             Some(after) => after,

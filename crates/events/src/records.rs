@@ -4,14 +4,12 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tidegate_controller::{Event, Health, IngestResult};
-use tidegate_model::{BundleId, Catalog, CatalogChange, DeviceKey, ProductId, Timestamp};
+use tidegate_controller::Health;
+use tidegate_model::Timestamp;
 use tidegate_platform::Spawner;
-use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::WebhookState;
 use tokio::sync::Notify;
 
-use crate::convert::TimedSighting;
 use crate::erasures::Erasures;
 use crate::fleet_store::FleetStore;
 use crate::limits::DIGESTS_MAX;
@@ -34,8 +32,6 @@ impl Writer {
 /// Evidence, registers and webhook states. Readers never wait for an entry to be applied.
 #[derive(Default)]
 pub struct Records {
-    /// In-memory evidence, used until the cluster has an event log.
-    in_memory: Mutex<Health>,
     /// What readers see.
     current: Mutex<Arc<LogState>>,
     writer: Mutex<Writer>,
@@ -55,12 +51,6 @@ impl Records {
     #[must_use]
     pub fn erasures(&self) -> Erasures {
         self.current().erasures.clone()
-    }
-
-    /// A cheap clone of the in-memory evidence.
-    #[must_use]
-    pub(crate) fn in_memory(&self) -> Health {
-        lock(&self.in_memory).clone()
     }
 
     /// A cheap clone of the event log's evidence.
@@ -193,50 +183,6 @@ impl Records {
 
     /// Wakes the controller loop.
     pub(crate) fn notify_changed(&self) {
-        self.changed.notify_one();
-    }
-
-    /// Adds reports to the in-memory evidence.
-    pub(crate) fn ingest(
-        &self,
-        catalog: &Catalog,
-        events: &[Event],
-        sightings: Vec<TimedSighting>,
-        at: Timestamp,
-    ) -> wire::TakenIn {
-        let mut counts = wire::TakenIn::default();
-        {
-            let mut health = lock(&self.in_memory);
-            for TimedSighting { mut sighting, checked_at, .. } in sightings {
-                let inferred = health.reconcile(catalog, &mut sighting, checked_at, at);
-                health.record_sighting(&sighting, at);
-                if let Some(event) = inferred {
-                    health.ingest(catalog, &event, at);
-                }
-            }
-            for event in events {
-                match health.ingest(catalog, event, at) {
-                    IngestResult::Counted => counts.accepted += 1,
-                    IngestResult::Duplicate => counts.duplicates += 1,
-                    IngestResult::NotAttributed => {
-                        counts.accepted += 1;
-                        counts.unattributed += 1;
-                    }
-                }
-            }
-        }
-        self.changed.notify_one();
-        counts
-    }
-
-    /// Applies catalog changes to the in-memory evidence. A registration counts as a sighting.
-    pub(crate) fn learn(&self, changes: &[CatalogChange], at: Timestamp) {
-        lock(&self.in_memory).apply_changes(changes, at);
-    }
-
-    /// Forgets a device's failures and local roll-back of a bundle.
-    pub(crate) fn clear(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) {
-        lock(&self.in_memory).clear(product, device, bundle);
         self.changed.notify_one();
     }
 

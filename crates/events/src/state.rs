@@ -7,7 +7,6 @@ use bytes::Bytes;
 use tidegate_consensus::{Application, Frozen, InstallError, RecordSink};
 use tidegate_controller::health::{Register, Written};
 use tidegate_controller::{Health, IngestResult};
-use tidegate_machine::settings::FLEET_STORE;
 use tidegate_model::{DeviceKey, Span, Timestamp};
 use tidegate_proto::storage::v1::RegisterWrite;
 use tidegate_replica::{Result, SnapshotStore};
@@ -113,7 +112,7 @@ impl Application for EventState {
     fn freeze(&self) -> Box<dyn Frozen> {
         let frozen = self.records.freeze(self.installer.stores.cluster_id, self.installer.stores.epoch);
         let arrivals = frozen.state.health.arrivals();
-        let may_refer = self.store.files().is_some() && self.snapshots.load().state.settings().cluster_version >= FLEET_STORE;
+        let may_refer = self.store.files().is_some();
         if !self.is_stuck && !may_refer && !self.store.is_referenced() {
             return self.archive.archived(frozen, arrivals);
         }

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_machine::settings::RETENTION;
 use tidegate_model::{Product, ReleaseId, Timestamp};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::DiscardedReports;
@@ -25,7 +24,7 @@ impl Events {
 
     /// Notes the releases that these discarded checks name.
     pub(crate) fn note_unverified_use(&self, sightings: Vec<wire::Sighting>) {
-        if sightings.is_empty() || self.replica.cluster_version() < RETENTION {
+        if sightings.is_empty() {
             return;
         }
         let (published, now) = (self.replica.snapshots.load(), self.replica.now());

@@ -17,7 +17,7 @@ use crate::rejection::{Cause, Code, Rejection};
 use crate::replaced::Replaced;
 use crate::requests::RequestRecord;
 use crate::review::split;
-use crate::settings::{CONTROLLER, EXPOSURE_RULES, is_for_the_controller};
+use crate::settings::{CONTROLLER, EXPOSURE_RULES, is_for_the_controller, is_raise};
 use crate::state::State;
 use crate::{review, scope};
 
@@ -48,6 +48,10 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     let (result, changes, replayed) = match admit(state, entry, digest) {
         Err(cause) => (Err(refusal(state, cause)), Changes::default(), false),
         Ok(Admitted::Replay(result)) => (result, Changes::default(), true),
+        Ok(Admitted::Raise) => match execute(state, index, entry) {
+            Ok((outcome, changes)) => (Ok(outcome), changes, false),
+            Err(cause) => (Err(refusal(state, cause)), Changes::default(), false),
+        },
         Ok(Admitted::New) => {
             let (result, changes) = execute_guarded(state, index, entry);
             let record = RequestRecord { digest, index, at: state.log_time, result: result.clone() };
@@ -94,11 +98,16 @@ pub fn record_operation(state: &mut State, index: u64, operation: Operation) -> 
 
 enum Admitted {
     New,
+    /// The leader raises the cluster version. No role, review or full request table may prevent that.
+    Raise,
     Replay(Result<Outcome, Rejection>),
 }
 
 /// Authorizes the caller and detects retries.
 fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause> {
+    if is_raise(entry) {
+        return Ok(Admitted::Raise);
+    }
     permissions::check_submission(state, entry)?;
     let principal = &entry.principal;
     if is_for_the_controller(&entry.command) && principal.as_str() != CONTROLLER {

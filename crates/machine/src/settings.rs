@@ -1,8 +1,8 @@
 //! Cluster-wide settings, API tokens and authorization.
 
-use tidegate_model::{Command, Digest, Principal, Role, TrustChange};
+use tidegate_model::{Command, Digest, Entry, Principal, Role, SettingsChange, TrustChange};
 
-/// Newest cluster version that this build knows.
+/// The cluster version at which this build writes. The older ones below name the rules under which their logs replay.
 pub const CLUSTER_VERSION_MAX: u32 = 9;
 /// The cluster version from which new products default to `version_identifies_release`.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
@@ -55,12 +55,12 @@ pub struct Settings {
     pub history_versions_max: u32,
     /// Audit records retained.
     pub audit_records_max: u64,
-    /// Feature level: the newest kind of command that may be proposed. Never goes down.
+    /// The rules under which entries apply. Never goes down.
     pub cluster_version: u32,
 }
 
 impl Settings {
-    /// The settings of a new cluster. Its first write raises the cluster version.
+    /// The settings of a new cluster. Its first leader raises the cluster version.
     #[must_use]
     pub const fn initial() -> Self {
         Self { version: 1, history_versions_max: 100, audit_records_max: 1_000_000, cluster_version: 1 }
@@ -98,6 +98,12 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
         Command::Batch(commands) => commands.iter().any(|command| matches!(command, Command::ControllerStep(_))),
         _ => false, // Callers send the others.
     }
+}
+
+/// True if a leader raises the cluster version. Earlier raises were ordinary settings changes.
+pub(crate) fn is_raise(entry: &Entry) -> bool {
+    let is_new = |change: &SettingsChange| change.cluster_version.is_some_and(|version| version >= SAFE_DEFAULTS);
+    entry.principal.as_str() == CONTROLLER && matches!(&entry.command, Command::Settings(change) if is_new(change))
 }
 
 /// The role that may submit a command, by what it writes to. Its [`Impact`](crate::Impact) may then need a higher one.

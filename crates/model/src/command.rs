@@ -218,7 +218,7 @@ pub struct SettingsChange {
     pub history_versions_max: Option<u32>,
     /// Audit records retained.
     pub audit_records_max: Option<u64>,
-    /// Feature level: the newest kind of command that may be proposed.
+    /// The rules under which later entries apply. Only the leader sets it.
     pub cluster_version: Option<u32>,
     /// Quota and retention of fleet state.
     pub fleet_limits: Option<FleetLimitsChange>,

@@ -25,11 +25,10 @@ pub fn of_owner(owner: &Owner) -> Principal {
     })
 }
 
-/// The name of the token that the JWT with this digest gets. `is_stable` is false below cluster version 8.
+/// The name of the token that the JWT with this digest gets.
 #[must_use]
-pub fn login_token(owner: &Owner, subject: &str, jwt: &Digest, is_stable: bool) -> Principal {
-    let prefix = if is_stable { format!("{}~", of_owner(owner)) } else { format!("{LOGIN_PREFIX}{}:", readable(subject)) };
-    Principal::new(&format!("{prefix}{:.SUFFIX_CHARS$}", jwt.to_string())).expect("these are id characters")
+pub fn login_token(owner: &Owner, jwt: &Digest) -> Principal {
+    Principal::new(&format!("{}~{:.SUFFIX_CHARS$}", of_owner(owner), jwt.to_string())).expect("these are id characters")
 }
 
 /// The name under which a token's writes are recorded: the identity for a login, and else the token's own name.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use tidegate_machine::settings::EVENT_LOG;
 use tidegate_pieces::{Source as _, Unavailable};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::peer::v1::{PayloadQuestion, PieceOffer, question};
@@ -45,16 +44,10 @@ impl Payloads {
     }
 
     /// Fails unless this node can accept uploads. Files travel on the event log's connections, which exist shortly after a
-    /// cluster is initialized or its version is raised.
+    /// cluster is initialized.
     pub(crate) async fn ensure_uploadable(&self) -> Result<()> {
         let deadline = Instant::now() + PEER_TIMEOUT;
         while self.transport.peers().is_none() {
-            let published = self.replica.snapshots.load();
-            let current = published.state.settings().cluster_version;
-            if current < EVENT_LOG && published.state.config_version() > 0 {
-                return Err(RequestError::ClusterTooOld { needed: EVENT_LOG, current });
-            }
-            drop(published);
             if Instant::now() > deadline {
                 return Err(RequestError::NotServing { reason: "the event log is being initialized".to_owned() });
             }

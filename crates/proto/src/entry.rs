@@ -14,8 +14,11 @@ use crate::error::Malformed;
 use crate::limits;
 use crate::storage::v1::{self as storage, EntryEnvelope, EntryExtension};
 
-/// The format that this build writes, and the newest that it reads.
-pub const FORMAT: u32 = 1;
+/// The format in which this build writes commands, and the newest that it reads. Format 2 has the fields of cluster version 9, which
+/// a reader of format 1 would skip.
+pub const FORMAT: u32 = 2;
+/// Operations have not changed, so a leader that is not upgraded yet can record them.
+const OPERATION_FORMAT: u32 = 1;
 
 /// The content of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,8 +98,8 @@ pub fn encode_operation(group: u32, operation: &Operation) -> Vec<u8> {
         OperationStatus::Failed(code) => Some(code.clone()),
     };
     let envelope = EntryEnvelope {
-        format: FORMAT,
-        min_reader: FORMAT,
+        format: OPERATION_FORMAT,
+        min_reader: OPERATION_FORMAT,
         group,
         proposed_at_ms: proposed_at.as_millis(),
         principal: principal.to_string(),

@@ -76,24 +76,6 @@ pub enum RequestError {
         /// The limit.
         max: usize,
     },
-    /// The command needs a newer cluster version.
-    #[error("this command needs cluster version {needed}, the cluster is at {current}")]
-    ClusterTooOld {
-        /// The required version.
-        needed: u32,
-        /// The cluster's version.
-        current: u32,
-    },
-    /// A member is not known to support the requested cluster version.
-    #[error("cannot raise the cluster version to {wanted}: node {node} {}", describe_support(.supported.as_ref()))]
-    MemberTooOld {
-        /// The member.
-        node: u64,
-        /// The requested version.
-        wanted: u32,
-        /// The member's newest supported version, if it has reported one.
-        supported: Option<u32>,
-    },
     /// A bundle cannot become ready because too few nodes store one of its hosted files.
     #[error("file {file} of bundle {bundle} is on {} of the {needed} nodes that must have it", .nodes.len())]
     NotAvailable {
@@ -253,9 +235,7 @@ impl RequestError {
             | Self::NotConfirmed => ErrorClass::Unavailable,
             Self::Compacted { .. } | Self::EventsCompacted { .. } => ErrorClass::OutOfRange,
             Self::Journal => ErrorClass::Internal,
-            Self::Membership { .. } | Self::ClusterTooOld { .. } | Self::MemberTooOld { .. } | Self::NotAvailable { .. } => {
-                ErrorClass::FailedPrecondition
-            }
+            Self::Membership { .. } | Self::NotAvailable { .. } => ErrorClass::FailedPrecondition,
             Self::Discover(DiscoverError::Unreachable { .. }) => ErrorClass::Unavailable,
             Self::Discover(DiscoverError::OtherCluster { .. }) => ErrorClass::FailedPrecondition,
             Self::Relayed { class, .. } => *class,
@@ -278,8 +258,6 @@ impl RequestError {
             Self::DiskLow => "DISK_LOW",
             Self::ClockSkewed { .. } => "CLOCK_SKEWED",
             Self::TooLarge { .. } => "TOO_LARGE",
-            Self::ClusterTooOld { .. } => "CLUSTER_TOO_OLD",
-            Self::MemberTooOld { .. } => "MEMBER_TOO_OLD",
             Self::NotAvailable { .. } => "NOT_AVAILABLE",
             Self::NotConfirmed => "NOT_CONFIRMED",
             Self::Compacted { .. } | Self::EventsCompacted { .. } => "COMPACTED",
@@ -372,10 +350,6 @@ impl From<ChangeError> for RequestError {
         };
         Self::Membership { code, message: error.to_string() }
     }
-}
-
-fn describe_support(supported: Option<&u32>) -> String {
-    supported.map_or_else(|| "has not reported what it supports".to_owned(), |version| format!("supports only version {version}"))
 }
 
 fn fields_message(fields: &[FieldViolation]) -> String {

@@ -55,10 +55,8 @@ pub const BACKUP_CHUNKS_AHEAD: usize = 4;
 pub const WATCH_CATCH_UP_MAX: usize = 100;
 /// Interval at which a follower compares its digest with the leader's.
 pub const VERIFY_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the first write waits for all members to report their supported version. Then the cluster starts at version 1.
-pub const INITIAL_VERSION_TIMEOUT: Duration = Duration::from_secs(2);
-/// Poll interval during that wait.
-pub const INITIAL_VERSION_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Interval at which a node whose build is newer than the cluster version looks whether it can raise that.
+pub const RAISE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Catalog changes compiled on the Raft thread (about 20 ms). Larger batches and product changes use a separate thread.
 pub const INLINE_COMPILE_CHANGES_MAX: usize = 2_048;
 /// Failing background tasks that a status lists. Further ones are only logged.

@@ -6,7 +6,6 @@
 
 use tidegate_consensus::{Priority, ProposeError, RpcError, RpcRejection, Target};
 use tidegate_machine::limits::AUDIT_REASON_CHARS_MAX;
-use tidegate_machine::settings::DETAILED_AUDIT;
 use tidegate_model::{Operation, OperationStatus, Principal};
 use tidegate_proto::LogEntry;
 use tidegate_proto::peer::v1::{answer, question};
@@ -96,10 +95,7 @@ impl Replica {
 
     async fn propose_operation(&self, mut operation: Operation) -> Result<(), RpcRejection> {
         let deadline = Instant::now() + PEER_TIMEOUT;
-        self.set_initial_version(deadline).await;
-        if self.cluster_version() < DETAILED_AUDIT {
-            return Err(invalid(format!("the record needs cluster version {DETAILED_AUDIT}")));
-        }
+        self.raise_version(deadline).await.map_err(|_| RpcRejection::NotLeader { leader: None })?;
         // Log time follows the leader's clock alone.
         operation.proposed_at = self.now();
         match self.consensus.propose(codec::encode_operation(&operation), Priority::Emergency, deadline).await {

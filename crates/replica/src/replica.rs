@@ -14,7 +14,6 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
 use crate::changes::ChangeFeed;
-use crate::command_versions::CommandVersions;
 use crate::error::{RequestError, Result};
 use crate::journal::JournalReader;
 use crate::limits::WATCHERS_MAX;
@@ -36,8 +35,8 @@ pub struct ReplicaConfig {
     pub read_timeout: Duration,
     /// Timeout of a write.
     pub write_timeout: Duration,
-    /// The commands that this build supports.
-    pub command_versions: CommandVersions,
+    /// The newest cluster version that this build supports.
+    pub supported_version: u32,
     /// Where the node's keys are.
     pub data_dir: std::path::PathBuf,
 }
@@ -68,8 +67,8 @@ pub struct Replica {
     pub task_failures: TaskFailures,
     /// Weak, because its implementation holds the replica.
     pub(crate) precondition: OnceLock<Weak<dyn Precondition>>,
-    /// Held while a new cluster gets its initial version.
-    pub(crate) initial_version_lock: Mutex<()>,
+    /// Held while the leader raises the cluster version.
+    pub(crate) raise_lock: Mutex<()>,
     pub(crate) keys: Mutex<Option<Arc<crate::keys::Keys>>>,
     watchers: Arc<Semaphore>,
     /// Set once all services run, cleared when draining.
@@ -100,7 +99,7 @@ impl Replica {
             platform,
             precondition: OnceLock::new(),
             keys: Mutex::default(),
-            initial_version_lock: Mutex::new(()),
+            raise_lock: Mutex::new(()),
             watchers: Arc::new(Semaphore::new(WATCHERS_MAX)),
             followers: Followers::default(),
             task_failures: Default::default(),
@@ -139,18 +138,6 @@ impl Replica {
             }
         }
         result.ok()
-    }
-
-    /// The cluster version, which decides the features that all members support.
-    #[must_use]
-    pub fn cluster_version(&self) -> u32 {
-        self.snapshots.peek().state.settings().cluster_version
-    }
-
-    /// Fails if the cluster version is below `needed`.
-    pub fn require_version(&self, needed: u32) -> Result<()> {
-        let current = self.cluster_version();
-        if current < needed { Err(RequestError::ClusterTooOld { needed, current }) } else { Ok(()) }
     }
 
     /// Whether this node believes that it is the leader.

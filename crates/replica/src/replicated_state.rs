@@ -12,24 +12,18 @@ use prost::Message;
 use tidegate_consensus::{Application, Frozen, InstallError};
 use tidegate_distribution::{Batch, Roots};
 use tidegate_eligibility::Snapshot;
+use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, State};
-use tidegate_model::{CatalogChange, Command, Object, ObjectRef, ProductId};
+use tidegate_model::{CatalogChange, Object, ObjectRef, ProductId};
 use tidegate_proto::LogEntry;
 use tidegate_proto::types::v1 as types;
 
 use crate::codec::{self, FrozenState};
-use crate::command_versions::CommandVersions;
 use crate::journal::{JournalWriter, Rows};
 use crate::limits::INLINE_COMPILE_CHANGES_MAX;
 use crate::published::{Published, SnapshotStore};
 #[cfg(any(test, feature = "testing"))]
 use {crate::sabotage::Sabotage, tidegate_platform::Clock};
-
-/// Observes applied commands. It runs on the Raft thread, so it must be quick.
-pub trait ApplyObserver: Send + Sync {
-    /// Called after each successful command, with the state that it led to.
-    fn applied(&self, state: &State, command: &Command, changes: &[CatalogChange]);
-}
 
 /// Applies log entries and publishes the resulting state.
 pub struct ReplicatedState {
@@ -39,9 +33,8 @@ pub struct ReplicatedState {
     snapshot: Snapshot,
     snapshots: Arc<SnapshotStore>,
     journal: JournalWriter,
-    observer: Option<Arc<dyn ApplyObserver>>,
     cluster_id: u128,
-    command_versions: CommandVersions,
+    supported_version: u32,
     #[cfg(any(test, feature = "testing"))]
     sabotage: Option<(Sabotage, Arc<dyn Clock>)>,
     /// Whether the snapshot store shares the request table, which makes writes to it copy.
@@ -57,7 +50,7 @@ pub struct ReplicatedState {
 impl ReplicatedState {
     /// The state before the first entry.
     #[must_use]
-    pub fn new(cluster_id: u128, epoch: u64, journal: JournalWriter, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
+    pub fn new(cluster_id: u128, epoch: u64, journal: JournalWriter) -> Self {
         let state = State::new(Genesis { version_base: 0, epoch, bare_signatures: false });
         let snapshot = Snapshot::of(state.catalog(), state.stamp());
         Self {
@@ -66,9 +59,8 @@ impl ReplicatedState {
             state,
             snapshot,
             journal,
-            observer,
             cluster_id,
-            command_versions: CommandVersions::of_this_build(),
+            supported_version: CLUSTER_VERSION_MAX,
             #[cfg(any(test, feature = "testing"))]
             sabotage: None,
             shares_requests: true,
@@ -81,8 +73,8 @@ impl ReplicatedState {
     /// Simulates another build.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
-    pub fn with_command_versions(self, command_versions: CommandVersions) -> Self {
-        Self { command_versions, ..self }
+    pub fn with_supported_version(self, supported_version: u32) -> Self {
+        Self { supported_version, ..self }
     }
 
     /// Injects a defect. `clock` is this node's clock.
@@ -124,9 +116,6 @@ impl ReplicatedState {
             self.touched.extend(replaced.chain(batch.products()).cloned());
             self.batches.push(batch);
         }
-        if let (Some(observer), Ok(_)) = (&self.observer, &applied.result) {
-            observer.applied(&self.state, &entry.command, &applied.changes);
-        }
         let result = codec::result_out(&applied.result);
         self.journal.write(Rows::of(applied, at, *self.state.settings()));
         result
@@ -140,7 +129,7 @@ impl ReplicatedState {
 
     /// Fails if the cluster version is newer than this build, which might then misread the state.
     fn check_version(&self, state: &State) -> Result<(), String> {
-        let (version, supported) = (state.settings().cluster_version, self.command_versions.supported());
+        let (version, supported) = (state.settings().cluster_version, self.supported_version);
         if version > supported {
             return Err(format!("the cluster is at cluster version {version}, this build supports up to {supported}"));
         }
@@ -154,9 +143,6 @@ impl ReplicatedState {
             Ok(LogEntry::Operation(operation)) => {
                 self.journal.write(Rows::audit_only(tidegate_machine::record_operation(&mut self.state, index, operation)));
                 Ok(Bytes::new())
-            }
-            Ok(LogEntry::Command(entry)) if !self.command_versions.supports(&entry.command) => {
-                Err(unsupported(format!("its command is newer than cluster version {}", self.command_versions.supported())))
             }
             #[allow(unused_mut, reason = "only sabotage changes the entry")]
             Ok(LogEntry::Command(mut entry)) => {
@@ -243,7 +229,7 @@ impl Application for ReplicatedState {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use futures_util::FutureExt as _;
-    use tidegate_model::{Digest, Entry, Principal, RequestId, Seed, SettingsChange, Timestamp};
+    use tidegate_model::{Command, Digest, Entry, Principal, RequestId, Seed, SettingsChange, Timestamp};
     use tidegate_platform::BootTime;
     use tidegate_store::Journal;
 
@@ -252,7 +238,7 @@ mod tests {
 
     fn application() -> (ReplicatedState, Arc<SnapshotStore>) {
         let (writer, _reader) = journal::open_inline(Journal::in_memory());
-        let application = ReplicatedState::new(1, 1, writer, None);
+        let application = ReplicatedState::new(1, 1, writer);
         let snapshots = Arc::clone(application.snapshots());
         (application, snapshots)
     }
@@ -374,27 +360,20 @@ mod tests {
 
     #[tokio::test]
     async fn a_build_older_than_the_cluster_stops_before_it_shows_anything() {
-        let earlier = CommandVersions::of_another_build(0, |_| 0);
         let refused = "the cluster is at cluster version 1, this build supports up to 0";
         let (mut source, _) = application();
         source.apply(1, &payload("a", product("os")));
         source.publish(1);
         let (target, by_snapshot) = application();
-        target.with_command_versions(earlier).install(&mut records(&source)).unwrap();
+        target.with_supported_version(0).install(&mut records(&source)).unwrap();
         let (target, by_log) = application();
-        let mut target = target.with_command_versions(earlier);
+        let mut target = target.with_supported_version(0);
         target.apply(1, &payload("a", product("os")));
         target.publish(1);
         for snapshots in [by_snapshot, by_log] {
             assert_eq!(snapshots.poison_reason().unwrap(), refused);
             assert!(snapshots.load().snapshot.product("os").is_none());
         }
-
-        let (target, snapshots) = application();
-        let mut target = target.with_command_versions(CommandVersions::of_another_build(1, |_| 2));
-        assert!(target.apply(7, &payload("a", product("os"))).is_empty());
-        let reason = snapshots.poison_reason().unwrap();
-        assert_eq!(reason, "this build cannot apply log entry 7: its command is newer than cluster version 1");
     }
 
     struct FixedClock(i64);

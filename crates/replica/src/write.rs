@@ -22,7 +22,7 @@ use crate::limits::{LEADER_TIMEOUT, OWN_WRITE_TIMEOUT, WRITE_ATTEMPTS_MAX, WRITE
 use crate::peer::invalid;
 use crate::published::Published;
 use crate::replica::Replica;
-use crate::{authorship, codec, selectors, windows};
+use crate::{authorship, cluster_version, codec, selectors, windows};
 
 /// An authorized write.
 #[derive(Clone, Debug)]
@@ -84,6 +84,11 @@ impl DryRun {
 }
 
 impl Write {
+    /// A person may have to log in before pausing, so logins get through wherever stops do.
+    pub(crate) fn is_login(&self) -> bool {
+        matches!(self.command.as_trust(), Some(TrustChange::Login(_)))
+    }
+
     fn unknown_outcome(&self) -> RequestError {
         RequestError::UnknownOutcome { request_id: self.request_id.to_string() }
     }
@@ -92,7 +97,7 @@ impl Write {
 impl Replica {
     /// Executes a write on the leader, from any node. Fails with the state machine's rejection, or with why there is no result.
     pub async fn write(&self, write: Write) -> Result<types::Outcome> {
-        check_windows(&write.command)?;
+        validate(&write.command)?;
         let write = self.authored(write);
         let deadline = Instant::now() + self.config.write_timeout;
         let result = tokio::select! {
@@ -114,12 +119,11 @@ impl Replica {
 
     /// Returns what [`write`](Self::write) would return now, without changing anything.
     pub async fn dry_run(&self, write: Write) -> Result<DryRun> {
-        check_windows(&write.command)?;
+        validate(&write.command)?;
         self.read_linearizable().await?;
         let mut published = self.published_with_requests().await?;
         let config_version = published.state.config_version();
-        self.assume_initial_version(&mut published.state);
-        self.config.command_versions.check(&write.command, &published, || self.consensus.status())?;
+        self.assume_current_version(&mut published.state);
         let mut entry = self.entry(self.authored(write));
         encode(&entry)?;
         // A fresh id avoids replaying the stored result of an earlier request.
@@ -221,19 +225,11 @@ impl Replica {
 
     /// Proposes on this node.
     async fn propose(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
-        self.set_initial_version(deadline).await;
-        self.propose_now(write, deadline).await
-    }
-
-    /// Proposes without setting the initial cluster version first.
-    pub(crate) async fn propose_now(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
+        self.raise_version(deadline).await?;
         let published = self.published()?;
-        let allowed = match self.config.command_versions.check(&write.command, &published, || self.consensus.status()) {
-            Ok(()) => match self.precondition.get().and_then(Weak::upgrade) {
-                Some(precondition) => precondition.check(published.state.trust().effective(&write.command)).await,
-                None => Err(RequestError::NotReady),
-            },
-            refused => refused,
+        let allowed = match self.precondition.get().and_then(Weak::upgrade) {
+            Some(precondition) => precondition.check(published.state.trust().effective(&write.command)).await,
+            None => Err(RequestError::NotReady),
         };
         if let Err(error) = allowed {
             // A retry of an executed write gets its stored result, even if the checks fail now.
@@ -246,7 +242,7 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Ok(types::Result { kind: Some(types::result::Kind::Rejection(rejection)) });
         }
-        match self.consensus.propose(payload, priority(&published.state, &entry), deadline).await {
+        match self.consensus.propose(payload, priority(&published.state, write, &entry), deadline).await {
             Ok(proposed) => codec::decode_result(&proposed.response).map_err(|_| {
                 // Only a poisoned state machine returns anything else. The entry is committed.
                 AttemptError::Final(write.unknown_outcome())
@@ -258,6 +254,7 @@ impl Replica {
 
     /// Forwards the write to the leader.
     async fn forward(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
+        self.check_leader_version(write)?;
         let request_id = write.request_id.as_str();
         let timeout = deadline.saturating_duration_since(Instant::now());
         let (command, core_command) = tidegate_proto::convert::command_out(&write.command);
@@ -301,8 +298,6 @@ impl Replica {
         if write.principal.as_str() == CONTROLLER && write.command.as_trust().is_none() {
             return Err(invalid("controller steps cannot be forwarded"));
         }
-        // The forwarding node may run an older build.
-        let write = self.authored(write);
         let attempt = tokio::select! {
             biased;
             attempt = self.propose(&write, Instant::now() + timeout) => attempt,
@@ -335,8 +330,9 @@ fn encode(entry: &Entry) -> Result<Bytes> {
     if bytes > max { Err(RequestError::TooLarge { bytes, max }) } else { Ok(payload) }
 }
 
-/// Rejects holds whose window would never open; see [`windows`].
-fn check_windows(command: &Command) -> Result<()> {
+/// Rejects what the state machine would accept, but must not get.
+fn validate(command: &Command) -> Result<()> {
+    cluster_version::check_not_set(command)?;
     windows::rejection(command).map_or(Ok(()), |rejection| Err(RequestError::Rejected(Box::new(rejection))))
 }
 
@@ -355,11 +351,9 @@ impl From<RequestError> for AttemptError {
 }
 
 /// When disk space is low, only entries that stop offers, revert devices or free space are accepted. Other nodes learn of their commit at once.
-fn priority(state: &State, entry @ Entry { command, .. }: &Entry) -> Priority {
-    let frees_space = matches!(command, Command::Delete(_));
-    // A person may have to log in before pausing.
-    let is_login = matches!(command.as_trust(), Some(TrustChange::Login(_)));
-    if frees_space || is_login || may_use_reserve(state, entry) { Priority::Emergency } else { Priority::Ordinary }
+fn priority(state: &State, write: &Write, entry: &Entry) -> Priority {
+    let frees_space = matches!(entry.command, Command::Delete(_));
+    if frees_space || write.is_login() || may_use_reserve(state, entry) { Priority::Emergency } else { Priority::Ordinary }
 }
 
 fn outcome(result: types::Result) -> Result<types::Outcome> {

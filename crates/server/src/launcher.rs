@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tidegate_consensus::{Loading, Service, Settings, StartError};
 use tidegate_events::EventState;
 use tidegate_platform::{Platform, RuntimeThread};
+use tidegate_replica::ReplicatedState;
 use tidegate_replica::peer::Router;
-use tidegate_replica::{CommandVersions, ReplicatedState};
 
 /// What a Raft group is started with.
 pub struct RaftGroup<A> {
@@ -56,8 +56,9 @@ impl Launcher for RaftThreads {
         let RaftGroup { settings, platform, application, peers } = group;
         #[cfg(feature = "testing")]
         let starting = {
-            let TestOverrides { freshness, log, application: sabotage, command_versions } = self.overrides;
-            let application = application.with_command_versions(command_versions).with_sabotage(sabotage, platform.clock.clone());
+            let TestOverrides { freshness, log, application: sabotage, supported_version } = self.overrides;
+            let application =
+                application.with_supported_version(supported_version).with_sabotage(sabotage, platform.clock.clone());
             Service::start_sabotaged(settings, platform, application, peers, freshness, log)
         };
         #[cfg(not(feature = "testing"))]
@@ -90,8 +91,8 @@ pub struct TestOverrides {
     /// A defect in a state machine.
     #[cfg(feature = "testing")]
     pub application: Option<tidegate_replica::sabotage::Sabotage>,
-    /// The commands that the node supports.
-    pub command_versions: CommandVersions,
+    /// The newest cluster version that the node supports.
+    pub supported_version: u32,
 }
 
 impl TestOverrides {
@@ -105,7 +106,7 @@ impl TestOverrides {
             log: None,
             #[cfg(feature = "testing")]
             application: None,
-            command_versions: CommandVersions::of_this_build(),
+            supported_version: tidegate_machine::settings::CLUSTER_VERSION_MAX,
         }
     }
 }

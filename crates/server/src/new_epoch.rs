@@ -292,7 +292,7 @@ fn write_keyring(config: &Config, platform: &Platform, keyring: &Keyring) -> Res
 }
 
 fn application_of(dir: &OfflineStore, writer: journal::JournalWriter) -> ReplicatedState {
-    ReplicatedState::new(dir.cluster_id(), dir.epoch(), writer, None)
+    ReplicatedState::new(dir.cluster_id(), dir.epoch(), writer)
 }
 
 fn replay_in_memory(dir: &OfflineStore) -> Result<(OfflineState, ReplicatedState), NewEpochError> {

@@ -92,7 +92,7 @@ impl Node {
                 advertised(&config.advertise.device, device_addr),
             ),
             journal,
-            command_versions: raft_threads.overrides.command_versions,
+            supported_version: raft_threads.overrides.supported_version,
             certificates: Box::new(move || tls.expiries()),
         };
         let (services, drain) = (Services::start(&config, wiring, &raft_threads).await?, config.limits.drain);

@@ -9,7 +9,7 @@ use tidegate_events::{Events, EventsBuilder, EventsConfig, Records};
 use tidegate_payloads::{Payloads, PayloadsConfig};
 use tidegate_platform::{Platform, shared_port};
 use tidegate_replica::peer::Router;
-use tidegate_replica::{CommandVersions, Replica, ReplicaConfig, ReplicatedState, TaskGroup, journal};
+use tidegate_replica::{Replica, ReplicaConfig, ReplicatedState, TaskGroup, journal};
 use tidegate_store::Journal;
 use tidegate_webhooks::{Dispatcher, Webhooks};
 
@@ -50,8 +50,8 @@ pub struct Wiring {
     pub settings: Settings,
     /// History and audit.
     pub journal: Journal,
-    /// The commands that this build supports.
-    pub command_versions: CommandVersions,
+    /// The newest cluster version that this build supports.
+    pub supported_version: u32,
     /// For the node's status.
     pub certificates: CertificateExpiries,
 }
@@ -59,7 +59,7 @@ pub struct Wiring {
 impl Services {
     /// Recovers the configuration and starts all services. The fleet state loads in the background.
     pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &Arc<L>) -> Result<Self, StartFailure> {
-        let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
+        let Wiring { platform, peer_network, settings, journal, supported_version, certificates } = wiring;
         let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
         let endpoints = Endpoints::read(config.prometheus_file.as_deref(), &platform).map_err(StartFailure::Prometheus)?;
         let providers = crate::networks::providers(config, &platform).map_err(StartFailure::Providers)?;
@@ -73,13 +73,13 @@ impl Services {
         let (writer, journal) =
             if L::HAS_THREADS { journal::open(journal, &*platform.spawner) } else { journal::open_inline(journal) };
         let records = Arc::new(Records::default());
-        let application = ReplicatedState::new(config.cluster_id, config.epoch, writer, Some(records.clone()));
+        let application = ReplicatedState::new(config.cluster_id, config.epoch, writer);
         let (snapshots, peers) = (Arc::clone(application.snapshots()), Arc::clone(&config_peers));
-        let settings = Settings { supported_version: command_versions.supported(), ..settings };
+        let settings = Settings { supported_version, ..settings };
         let group = RaftGroup { settings: settings.clone(), platform: with_network(config_network), application, peers };
         let config_group = launcher.start_config(group).await?;
         let replica =
-            Replica::new(replica_config(config, command_versions), config_group.handle(), snapshots, journal, platform.clone());
+            Replica::new(replica_config(config, supported_version), config_group.handle(), snapshots, journal, platform.clone());
         let payloads = Payloads::open(payloads_config(config), Arc::clone(&replica))?;
         replica.start(payloads.clone(), &config_peers, &tasks);
 
@@ -158,7 +158,7 @@ impl Services {
     }
 }
 
-fn replica_config(config: &Config, command_versions: CommandVersions) -> ReplicaConfig {
+fn replica_config(config: &Config, supported_version: u32) -> ReplicaConfig {
     ReplicaConfig {
         node: config.node,
         cluster_id: config.cluster_id,
@@ -167,7 +167,7 @@ fn replica_config(config: &Config, command_versions: CommandVersions) -> Replica
         read_timeout: config.limits.read_timeout,
         write_timeout: config.limits.write_timeout,
         data_dir: config.data_dir.clone(),
-        command_versions,
+        supported_version,
     }
 }
 

@@ -47,7 +47,7 @@ async fn streams_without_an_end_are_ended_and_do_not_hold_up_the_drain() {
     let mut reflection = ServerReflectionClient::new(channel());
     let reflection = reflection.server_reflection_info(ReceiverStream::new(requests)).await.unwrap().into_inner();
     let (open, opening) = tokio::sync::mpsc::channel(1);
-    let message = edge::follow_request::Message::Open(edge::FollowOpen::default());
+    let message = edge::follow_request::Message::Open(edge::FollowOpen { revision: u32::MAX, ..edge::FollowOpen::default() });
     open.send(edge::FollowRequest { message: Some(message) }).await.unwrap();
     let follow = SnapshotServiceClient::new(channel()).follow(ReceiverStream::new(opening)).await.unwrap().into_inner();
 

@@ -69,7 +69,7 @@ async fn a_follower_receives_an_equal_catalog_and_its_staleness() {
     let dir = tempfile::tempdir().unwrap();
     let (node, clients) = node(dir.path()).await;
     let (sender, requests) = tokio::sync::mpsc::channel(4);
-    let open = edge::FollowOpen::default();
+    let open = edge::FollowOpen { revision: u32::MAX, ..edge::FollowOpen::default() };
     sender.send(edge::FollowRequest { message: Some(Request::Open(open)) }).await.unwrap();
     let mut client = SnapshotServiceClient::new(clients.channel.clone());
     let mut stream = client.follow(ReceiverStream::new(requests)).await.unwrap().into_inner();
@@ -112,9 +112,6 @@ async fn a_follower_receives_an_equal_catalog_and_its_staleness() {
     }
     assert_eq!(is_at, version, "the answer comes after everything known when the probe came");
     assert_eq!(catalog.digest(), node.services().replica.snapshots.load().state.catalog().digest());
-    let failures = StatusServiceClient::new(clients.channel.clone()).list_task_failures(ListTaskFailuresRequest::default()).await;
-    let tasks = Vec::from_iter(failures.unwrap().into_inner().failures.into_iter().map(|failure| failure.task));
-    assert_eq!(tasks, ["serve cluster version 8 to edge without a name"], "it has opened the stream as older builds do");
     drop((sender, stream, client, clients));
     node.shutdown().await;
 }
@@ -138,5 +135,19 @@ async fn tools_find_health_and_descriptors() {
         assert!(names.iter().any(|name| name == service), "{names:?}");
     }
     drop((stream, health, reflection, responses, clients));
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_edge_of_an_older_build_is_refused_and_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let (node, clients) = node(dir.path()).await;
+    let open = edge::FollowOpen { name: "branch".to_owned(), enforces_trust: true, ..edge::FollowOpen::default() };
+    let requests = tokio_stream::once(edge::FollowRequest { message: Some(edge::follow_request::Message::Open(open)) });
+    let refusal = SnapshotServiceClient::new(clients.channel.clone()).follow(requests).await.unwrap_err();
+    assert!(refusal.message().contains("this edge is too old"), "{refusal}");
+    let failures = StatusServiceClient::new(clients.channel.clone()).list_task_failures(ListTaskFailuresRequest::default()).await;
+    let tasks = Vec::from_iter(failures.unwrap().into_inner().failures.into_iter().map(|failure| failure.task));
+    assert_eq!(tasks, ["serve edge branch"]);
     node.shutdown().await;
 }

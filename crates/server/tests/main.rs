@@ -17,6 +17,8 @@ mod login;
 mod new_epoch;
 mod nodes;
 mod prometheus;
+mod released;
+mod released_cluster;
 mod released_data;
 mod single_node;
 mod three_nodes;

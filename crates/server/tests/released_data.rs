@@ -1,21 +1,19 @@
 //! The data directory of a released build opens with all its fleet state. `tests/compat/node` describes the sample.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tidegate_platform::{BootTime, Clock, Platform, SystemClock};
+use tidegate_platform::Platform;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::event_service_client::EventServiceClient;
 use tidegate_proto::admin::v1::fleet_service_client::FleetServiceClient;
-use tidegate_proto::types::v1 as types;
 use tidegate_server::Node;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
-use crate::nodes::{Clients, DEADLINE, channel, config, free_port, ready};
+use crate::nodes::{DEADLINE, channel, config, free_port, ready};
+use crate::released::{platform_at, request};
 
 const SAMPLE: &[u8] = include_bytes!("../../../tests/compat/node/data-411c108.tar.gz");
 /// Just after the sample's last write.
@@ -23,35 +21,13 @@ const SAMPLE_TIME_MS: i64 = 1_798_291_020_000;
 /// The sample has one fleet in its snapshot, and one in its log.
 const FLEETS: [&str; 2] = ["log", "snapshot"];
 
-/// The system clock, set back so that the sample's event ids never expire and its devices never fall silent.
-struct SampleClock {
-    system: SystemClock,
-    behind_ms: i64,
-}
-
-impl Clock for SampleClock {
-    fn boot(&self) -> BootTime {
-        self.system.boot()
-    }
-
-    fn wall_ms(&self) -> i64 {
-        self.system.wall_ms() - self.behind_ms
-    }
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_fleet_state_of_a_released_build_survives_the_upgrade() {
     let dir = tempfile::tempdir().unwrap();
     tar::Archive::new(flate2::read::GzDecoder::new(SAMPLE)).unpack(dir.path()).unwrap();
-    let system = SystemClock::new();
-    let clock = Arc::new(SampleClock { behind_ms: system.wall_ms() - SAMPLE_TIME_MS, system });
-    let platform = Platform { clock, ..Platform::system() };
+    let platform = platform_at(SAMPLE_TIME_MS);
 
     let node = start(dir.path(), &platform).await;
-    assert_fleet_state(&node).await;
-    let change = Some(types::SettingsChange { cluster_version: Some(6), ..types::SettingsChange::default() });
-    let raise = admin::UpdateSettingsRequest { change, request_id: String::new() };
-    Clients::to(&node).await.cluster().update_settings(raise).await.unwrap();
     assert_fleet_state(&node).await;
     node.shutdown().await;
 
@@ -147,16 +123,4 @@ async fn links(node: &Node, device: &str) -> Vec<String> {
 /// The status of a FleetLock request.
 async fn reboot(node: &Node, verb: &str, group: &str, id: &str) -> u16 {
     request(node, &format!("/v1/{verb}"), Some(json!({"client_params": {"group": group, "id": id}}))).await.0
-}
-
-/// Status and body of a POST to the device listener, or of a GET if there is no body.
-async fn request(node: &Node, path: &str, body: Option<Value>) -> (u16, Value) {
-    let (method, body) = body.map_or(("GET", String::new()), |body| ("POST", body.to_string()));
-    let headers = format!("host: node\r\nconnection: close\r\nfleet-lock-protocol: true\r\ncontent-length: {}", body.len());
-    let mut stream = tokio::net::TcpStream::connect(node.device_addr()).await.unwrap();
-    stream.write_all(format!("{method} {path} HTTP/1.1\r\n{headers}\r\n\r\n{body}").as_bytes()).await.unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).await.unwrap();
-    let (head, body) = response.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), serde_json::from_str(body).unwrap_or_default())
 }

@@ -119,12 +119,10 @@ async fn resume(dispatcher: &Dispatcher, webhook: &Webhook) -> WebhookState {
             if let Some(state) = dispatcher.events.records.webhook_state(&webhook.id) {
                 return state;
             }
-            if let Ok(event_position) = dispatcher.events.newest_position() {
-                let state =
-                    WebhookState { id: webhook.id.clone(), config_version: began_at, event_position, ..Default::default() };
-                checkpoint(dispatcher, &state).await;
-                return state;
-            }
+            let event_position = dispatcher.events.newest_position();
+            let state = WebhookState { id: webhook.id.clone(), config_version: began_at, event_position, ..Default::default() };
+            checkpoint(dispatcher, &state).await;
+            return state;
         }
         sleep(POLL_INTERVAL).await;
     }

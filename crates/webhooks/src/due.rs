@@ -43,7 +43,7 @@ impl Dispatcher {
         if webhook.has_device_events {
             self.device_events(webhook, &source, &mut due).await?;
         } else {
-            due.event_position = self.events.newest_position()?;
+            due.event_position = self.events.newest_position();
         }
         Ok(due)
     }
@@ -122,7 +122,7 @@ impl Dispatcher {
             kind: InstallEventKind::Failed.into(),
             ..EventFilter::default()
         };
-        let begin = self.events.newest_position().ok()?.saturating_sub(PAGE_SCAN_MAX);
+        let begin = self.events.newest_position().saturating_sub(PAGE_SCAN_MAX);
         let page = match self.events.events_after(Some(begin), &filter, usize::MAX).await {
             Err(RequestError::EventsCompacted { oldest, .. }) => {
                 self.events.events_after(Some(oldest - 1), &filter, usize::MAX).await.ok()?

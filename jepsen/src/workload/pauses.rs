@@ -21,12 +21,7 @@ use crate::history::{Call, Caller, Completion, Event, Outcome, operations};
 
 /// Pauses and withdraws releases while devices check for updates.
 #[derive(Clone, Copy)]
-pub enum Pauses {
-    /// Devices use every protocol.
-    AllProtocols,
-    /// Devices use `/v1/check` only: for a cluster that begins on an earlier release.
-    NativeOnly,
-}
+pub struct Pauses;
 
 const NAME: &str = "pauses";
 
@@ -37,29 +32,14 @@ fn product(number: u64) -> String {
     format!("{NAME}-{number}")
 }
 
-impl Pauses {
-    fn updaters(self) -> Vec<Updater> {
-        match self {
-            Self::AllProtocols => Updater::all(),
-            Self::NativeOnly => vec![Updater::Native],
-        }
-    }
+/// A product with its release 0, which the devices run.
+fn product_manifest(id: &str) -> String {
+    updaters::product(id) + &updaters::release(id, &format!("{id}-0"), "1.0.0", "adopt: completed")
+}
 
-    /// A product with its release 0, which the devices run.
-    fn product_manifest(self, id: &str) -> String {
-        match self {
-            Self::AllProtocols => updaters::product(id) + &updaters::release(id, &format!("{id}-0"), "1.0.0", "adopt: completed"),
-            Self::NativeOnly => super::product(id),
-        }
-    }
-
-    /// A draft with the version `1.number.0`.
-    fn release_manifest(self, product: &str, number: u64) -> String {
-        match self {
-            Self::AllProtocols => updaters::release(product, &format!("{product}-{number}"), &format!("1.{number}.0"), ""),
-            Self::NativeOnly => super::release(product, number),
-        }
-    }
+/// A draft with the version `1.number.0`.
+fn release_manifest(product: &str, number: u64) -> String {
+    updaters::release(product, &format!("{product}-{number}"), &format!("1.{number}.0"), "")
 }
 
 /// The default `freshness.max_staleness` of nodes and edges.
@@ -87,7 +67,7 @@ pub(super) async fn transition(client: &Client, caller: &mut Caller, release: &s
 }
 
 /// Pauses the newest release and resumes it, and now and then withdraws it and publishes the next one.
-async fn operate(workload: Pauses, world: Arc<World>, product: String, newest: Arc<AtomicU64>, mut rng: ChaCha8Rng) {
+async fn operate(world: Arc<World>, product: String, newest: Arc<AtomicU64>, mut rng: ChaCha8Rng) {
     let mut caller = world.recorder.caller(NAME);
     publish(&world.client(0), &mut caller, &format!("{product}-1")).await;
     let mut number = 1;
@@ -103,9 +83,7 @@ async fn operate(workload: Pauses, world: Arc<World>, product: String, newest: A
                 }
             }
             number += 1;
-            while cluster::apply(&client, workload.release_manifest(&product, number)).await.is_err() && !*world.is_over.borrow()
-            {
-            }
+            while cluster::apply(&client, release_manifest(&product, number)).await.is_err() && !*world.is_over.borrow() {}
             newest.store(number, Ordering::Relaxed);
             publish(&client, &mut caller, &format!("{product}-{number}")).await;
             continue;
@@ -159,16 +137,16 @@ impl Workload for Pauses {
     }
 
     fn manifest(&self) -> String {
-        (0..PRODUCTS).map(product).map(|id| self.product_manifest(&id) + &self.release_manifest(&id, 1)).collect()
+        (0..PRODUCTS).map(product).map(|id| product_manifest(&id) + &release_manifest(&id, 1)).collect()
     }
 
     fn start(&self, world: &Arc<World>, clients: &mut JoinSet<()>) {
         let newest: Vec<_> = (0..PRODUCTS).map(|_| Arc::new(AtomicU64::new(1))).collect();
         for (number, newest) in (0..).zip(&newest) {
-            clients.spawn(operate(*self, Arc::clone(world), product(number), Arc::clone(newest), world.rng(NAME, number)));
+            clients.spawn(operate(Arc::clone(world), product(number), Arc::clone(newest), world.rng(NAME, number)));
         }
         // One client per protocol and host, so that a request that waits for a quorum delays no other protocol.
-        let pairs = world.places.iter().flat_map(|place| self.updaters().into_iter().map(|updater| (place.clone(), updater)));
+        let pairs = world.places.iter().flat_map(|place| Updater::all().into_iter().map(|updater| (place.clone(), updater)));
         for (number, (place, updater)) in (PRODUCTS..).zip(pairs) {
             let (world, newest) = (Arc::clone(world), newest.clone());
             let interval_ms = if updater == Updater::Native { 40..120 } else { 300..900 };

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use tidegate_harness::binary;
 use tidegate_harness::process::Build;
 use tokio::task::JoinSet;
@@ -92,9 +92,7 @@ impl Upgrade {
             self.nodes.cluster.start_node(node);
             self.finish_step(&format!("node {} upgraded", node + 1), (node + 1) % NODES).await?;
         }
-        let version = format!("cluster_version={}", tidegate_machine::settings::CLUSTER_VERSION_MAX);
-        self.nodes.cli(0, &["cluster", "settings", &version]).await.context("cannot raise the cluster version")?;
-        self.finish_step("cluster version raised", 0).await
+        Ok(())
     }
 
     /// Fails the bad release through `node` while the step is still in progress, and then waits as the runbook says.

@@ -59,15 +59,6 @@ impl Health {
         Some(check.event(&release, Some(&trial), ("fell-back", EventKind::RolledBackLocally), message))
     }
 
-    /// Clears the release of a reconciled check that predates a success, because [`Self::record_undated_sighting`] would believe it.
-    pub fn prepare_undated_sighting(&self, sighting: &mut Sighting) {
-        let checked_at = sighting.timing.map(|check| check.at);
-        let seen = sighting.offered.as_ref().and_then(|_| self.device(&sighting.product, &sighting.device));
-        if seen.is_some_and(|seen| self.predates_installation(&seen, sighting, checked_at)) {
-            sighting.runs = None;
-        }
-    }
-
     /// The release that a device is installing: of its open attempts and its last offer, the one on which it reported last.
     #[must_use]
     pub fn current_attempt(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {

@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
-use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
@@ -86,7 +85,8 @@ pub(crate) struct Rules {
     pub(crate) has_passed: bool,
     /// When its bake ended, if so.
     baked_at: Option<Timestamp>,
-    limiting_records: LimitingRecords,
+    /// Whether any device record limits the roster to registered devices.
+    prefers_registered: bool,
     /// The selectors of passed stages that were for other devices. All stages share one roster.
     earlier_selectors: Vec<Selector>,
     /// Of these, the ones whose devices are all admitted, if the current stage is paced.
@@ -106,18 +106,9 @@ pub(crate) struct Rules {
     is_pacing_ended: bool,
 }
 
-/// The device records that limit the roster to registered devices.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum LimitingRecords {
-    None,
-    /// Those that name the cohort. Below cluster version 8 the state machine insists on this.
-    NamingCohort,
-    Any,
-}
-
 impl Rules {
     /// The rules of the rollout's current stage; `None` if the stage does not exist. They keep what was `learned`, if that still holds.
-    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, cluster_version: u32, learned: Option<Learned>) -> Option<Self> {
+    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, learned: Option<Learned>) -> Option<Self> {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
         let Fleet { catalog, health, product, .. } = *fleet;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
@@ -133,7 +124,7 @@ impl Rules {
         let passed = || view.policy.stages.iter().zip(&rollout.passed);
         let earlier = || passed().filter(|(earlier, _)| earlier.selector != stage.selector);
         let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
-        let has_passed = cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, &view.policy);
+        let has_passed = waitlist::is_open(release, &view.policy);
         let carries = |index: &usize| has_passed && pacing::carries_waitlist(release, &view.policy, *index);
         let carried = (0..view.policy.stages.len()).filter(carries).map(|index| view.policy.stages[index].selector.clone());
         let ended = passed().nth_back(1).filter(|(_, passed)| has_passed && passed.exposure == Exposure::All);
@@ -158,11 +149,7 @@ impl Rules {
                 .filter(|_| has_passed && !is_completed)
                 .and_then(|gate| rollout.bake_ends_at(None, gate.bake)),
             has_dropped_roster: tidegate_model::roster::was_dropped(rollout),
-            limiting_records: match pacing::samples_all_targets(stage) {
-                true if cluster_version >= EXPOSURE_RULES => LimitingRecords::None,
-                true => LimitingRecords::NamingCohort,
-                false => LimitingRecords::Any,
-            },
+            prefers_registered: !pacing::samples_all_targets(stage),
             earlier_selectors: earlier().map(|(earlier, _)| earlier.selector.clone()).collect(),
             open_selectors: open.map(|(earlier, _)| earlier.selector.clone()).chain(ended.clone()).collect(),
             carried_selectors: carried.collect(),
@@ -332,19 +319,14 @@ impl Rules {
         }
         let Known { key, record, .. } = row.known;
         let position = self.salt?.position(key.as_str());
-        let is_unregistered = record.is_none() && self.limiting_records != LimitingRecords::None;
+        let is_unregistered = record.is_none() && self.prefers_registered;
         let rank = Rank { is_unregistered, is_new: !row.is_dismissed, position, key: key.clone() };
         Some(Candidate { rank, expires_at: self.inactive_at(&row.known), details: self.details_of(row, labels) })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {
         let is_registered = row.known.record.is_some();
-        let is_limiting = match self.limiting_records {
-            LimitingRecords::None => false,
-            LimitingRecords::NamingCohort => row.known.record.is_some_and(|record| record.cohort().is_some()),
-            LimitingRecords::Any => is_registered,
-        };
-        if row.is_in_cohort && is_limiting {
+        if row.is_in_cohort && is_registered && self.prefers_registered {
             emit(Entry::Registered, Period::ALWAYS);
         }
         let is_sized_by_fleet = match self.stage.exposure {

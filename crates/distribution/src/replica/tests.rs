@@ -23,7 +23,7 @@ fn stream(history: &History, scope: &Scope, from: Option<usize>, start: usize, b
         let base = history.points[number].stamp.config_version;
         // The origin's current catalog determines which products and roots it knows.
         let present = if is_bare { last } else { &history.points[number + 1] };
-        messages.push(Message::Delta(crate::serve::delta(CLUSTER, base, &batch, present, scope, None)));
+        messages.push(Message::Delta(crate::serve::delta(CLUSTER, base, &batch, present, scope, &mut Default::default())));
     }
     messages.push(probe_response(last, scope, 1));
     messages
@@ -242,7 +242,8 @@ fn another_cluster_is_refused_whatever_it_sends() {
 #[test]
 fn a_missing_base_triggers_a_full_snapshot() {
     let (history, mut replica) = part_way();
-    let gap = crate::serve::delta(CLUSTER, 100, &history.batches[2], &history.points[3], &Scope::default(), None);
+    let gap =
+        crate::serve::delta(CLUSTER, 100, &history.batches[2], &history.points[3], &Scope::default(), &mut Default::default());
     let refused = replica.apply(Message::Delta(gap)).unwrap_err();
     assert!(refused.needs_full_snapshot());
     assert!(replica.open().have.is_none(), "the next stream begins from nothing");
@@ -269,7 +270,7 @@ fn a_follower_without_verification_diverges_silently() {
     let mut later = history.points[3].clone();
     later.stamp.config_version = 101;
     let batch = Batch::bare(101, Arc::clone(&history.batches[2].changes));
-    let gap = crate::serve::delta(CLUSTER, 100, &batch, &later, &Scope::default(), None);
+    let gap = crate::serve::delta(CLUSTER, 100, &batch, &later, &Scope::default(), &mut Default::default());
     assert!(matches!(replica.apply(Message::Delta(gap)).unwrap(), Step::Advanced(_)));
     assert_eq!(replica.verified().unwrap().stamp.config_version, 101);
 }
@@ -293,7 +294,7 @@ fn a_probe_response_without_roots_proves_nothing() {
     // The sender has advanced meanwhile, and does not know the roots at this config version any more.
     let mut later = history.points[3].clone();
     later.stamp.config_version = 13;
-    let delta = crate::serve::delta(CLUSTER, 7, &bare, &later, &Scope::default(), None);
+    let delta = crate::serve::delta(CLUSTER, 7, &bare, &later, &Scope::default(), &mut Default::default());
     assert!(delta.roots.is_none());
     assert!(matches!(replica.apply(Message::Delta(delta)).unwrap(), Step::Nothing));
     assert_eq!(replica.verified().unwrap().stamp.config_version, 7, "not served before it is verified");

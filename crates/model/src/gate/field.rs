@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Gate, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest};
+use super::{MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest};
 use crate::canonical::Canonical;
 use crate::position::Ppm;
 use crate::time::Span;
@@ -12,7 +12,7 @@ use crate::time::Span;
 pub struct Field<'a> {
     /// Its name in manifests.
     pub name: &'static str,
-    /// The cluster version that introduced it. Older builds would ignore it.
+    /// The cluster version that introduced it, which decides its place in the canonical encoding.
     pub since: u32,
     /// Its value.
     pub slot: Slot<'a>,
@@ -89,14 +89,6 @@ pub(super) use gate_fields;
 
 /// Fields up to this cluster version have fixed positions in the canonical encoding.
 const POSITIONAL_UNTIL: u32 = 6;
-
-impl Gate {
-    /// The lowest cluster version that supports every field that is set.
-    #[must_use]
-    pub fn cluster_version(&self) -> u32 {
-        self.clone().fields().filter(|field| field.slot.is_set()).map(|field| field.since).max().unwrap_or(1)
-    }
-}
 
 /// Encodes the newer fields that are set, by name. An option must follow: it begins with 0 or 1, so the tag 2 is unambiguous.
 pub(super) fn encode_named<'a>(fields: impl Iterator<Item = Field<'a>>, out: &mut Vec<u8>) {

@@ -181,7 +181,6 @@ fn versions(nodes: &[NodeProbe]) -> Vec<Finding> {
     builds.sort_unstable();
     builds.dedup();
     let supported = statuses(nodes).map(|status| status.supported_version).min().unwrap_or_default();
-    let current = statuses(nodes).map(|status| status.cluster_version).max().unwrap_or_default();
     let advice = "finish the upgrade: tidegate explain upgrade";
     let builds = if builds.len() > 1 {
         Finding::warning("versions", format!("nodes run {}", builds.join(" and ")), advice)
@@ -190,11 +189,7 @@ fn versions(nodes: &[NodeProbe]) -> Vec<Finding> {
     } else {
         Finding::ok("versions", format!("all nodes run {}", builds.first().unwrap_or(&"the same")))
     };
-    let raise = (0 < current && current < supported && statuses(nodes).count() == nodes.len()).then(|| {
-        let found = format!("the cluster has version {current}, and all nodes support {supported}");
-        Finding::warning("versions", found, format!("tidegate cluster settings cluster_version={supported}"))
-    });
-    std::iter::once(builds).chain(raise).collect()
+    vec![builds]
 }
 
 fn backups(nodes: &[NodeProbe], now: Timestamp) -> Finding {
@@ -311,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn old_backups_and_cluster_versions_are_reported() {
+    fn old_backups_are_reported() {
         let of_all = |alter: fn(&mut GetStatusResponse)| {
             found(|nodes| nodes.iter_mut().flat_map(|node| node.status.as_mut()).for_each(alter))
         };
@@ -320,10 +315,6 @@ mod tests {
             of_all(|status| status.backup_sent_at_ms = Some(NOW - 5 * DAY_MS))[0]
                 .1
                 .starts_with("backup: the last one was taken at")
-        );
-        assert_eq!(
-            of_all(|status| status.cluster_version = 4)[0].1,
-            "versions: the cluster has version 4, and all nodes support 5"
         );
     }
 }

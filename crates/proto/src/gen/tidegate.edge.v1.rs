@@ -237,9 +237,12 @@ pub struct FollowOpen {
     /// The caller's name, for status pages.
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
-    /// Whether the follower enforces product guards. If not, it is refused while a product needs that.
+    /// Always true. Only an upstream without `revision` reads it.
     #[prost(bool, tag = "4")]
     pub enforces_trust: bool,
+    /// The revision of the rules by which the follower decides. One below the upstream's is refused.
+    #[prost(uint32, tag = "5")]
+    pub revision: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Have {
@@ -462,7 +465,7 @@ pub mod snapshot_service_client {
         }
         /// The whole catalog once (or nothing, if `have` is recent enough), then each change as it happens, in order. The
         /// caller sends `open` first and probes afterwards; each probe is answered in the same ordered stream. Needs role read.
-        /// With the header `tidegate-roster-deltas`, the lists `admitted` and `dismissed` of a changed release may begin with an empty key, and
+        /// The lists `admitted` and `dismissed` of a changed release may begin with an empty key, and
         /// then have only the changes since its previous version: `+KEY` and `-KEY`.
         pub async fn follow(
             &mut self,
@@ -623,7 +626,7 @@ pub mod snapshot_service_server {
             + 'static;
         /// The whole catalog once (or nothing, if `have` is recent enough), then each change as it happens, in order. The
         /// caller sends `open` first and probes afterwards; each probe is answered in the same ordered stream. Needs role read.
-        /// With the header `tidegate-roster-deltas`, the lists `admitted` and `dismissed` of a changed release may begin with an empty key, and
+        /// The lists `admitted` and `dismissed` of a changed release may begin with an empty key, and
         /// then have only the changes since its previous version: `+KEY` and `-KEY`.
         async fn follow(
             &self,

@@ -1067,7 +1067,7 @@ pub struct DeviceChecks {
 /// One entry of the replicated log.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EntryEnvelope {
-    /// Format version: 1.
+    /// Format version: 1, or 2 for the commands of cluster version 9.
     #[prost(uint32, tag = "1")]
     pub format: u32,
     /// The lowest format that a reader must understand; above its own it stops.

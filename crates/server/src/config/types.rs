@@ -207,7 +207,7 @@ impl Config {
             peer_addr: self.peer_addr(),
             admin_addr,
             device_addr,
-            supported_version: tidegate_replica::CommandVersions::of_this_build().supported(),
+            supported_version: tidegate_machine::settings::CLUSTER_VERSION_MAX,
             max_staleness: self.max_staleness,
             timing: self.timing,
             retention: self.retention,

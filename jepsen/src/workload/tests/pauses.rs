@@ -3,7 +3,7 @@
 use super::super::pauses::Pauses;
 use super::*;
 
-const CHECKER: CheckerTest = CheckerTest { workload: &Pauses::AllProtocols, valid_history };
+const CHECKER: CheckerTest = CheckerTest { workload: &Pauses, valid_history };
 const BOUND: u64 = 5_000;
 const END: u64 = 60_000;
 const PLACES: [&str; 5] = ["n1", "n2", "n3", "e1", "e2"];

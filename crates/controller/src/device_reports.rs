@@ -76,6 +76,7 @@ impl DeviceReports<'_> {
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
         counted.stage.query = self.queries.state(rollout, self.now);
+        counted.stage.lacks_metric = ledger.summary().unreported_metric.is_some() && !self.queries.are_assumed_to_hold;
         ledger.ages.count(rollout, self.now, ledger.summary().counted_crashes, &mut counted);
         counted
     }

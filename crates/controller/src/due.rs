@@ -1,1 +1,292 @@
-//!Computesthecommandsthataredue.usestd::collections::{BTreeMap,BTreeSet};usestd::sync::Arc;usetidegate_machine::{ReasonCode,State};usetidegate_model::{Catalog,CellState,CohortId,Command,HeldCause,Policy,ProductId,Release,ReleaseId,RolloutState,Stage,StageState,StepAction,Stored,Timestamp,Version,continuous,waitlist,};usecrate::device_reports::DeviceReports;usecrate::domains::Tokens;usecrate::freeze::Freezes;usecrate::gate_counts::StageCounts;usecrate::judge::GATE_FAILED;usecrate::ledgers::{Coverage,Unread};usecrate::metrics::MetricVerdict;usecrate::rollout_view::RolloutView;usecrate::stale::Stale;usecrate::{after,domains,held,isolation,judge,late};///Therolloutsforwhichnothingwasduewhentheywerelastjudged,eachwiththenexttimeatwhichthatmaychange.#[derive(Clone,Default)]pub(crate)structIdle{until:BTreeMap<ReleaseId,Option<Timestamp>>,as_of:Timestamp,///Howoftenarolloutwasjudged.pub(crate)judged:u64,}implIdle{///Keepstherolloutswhoseinputsareunchangedandwhosetimehasnotcome.pub(crate)fnretain(&mutself,stale:&Stale,now:Timestamp){letis_forward=self.as_of<=now;self.until.retain(|id,until|is_forward&&!stale.contains(id)&&until.is_none_or(|until|now<until));self.as_of=now;}///Hastherolloutjudgedagain.pub(crate)fnforget(&mutself,release:&ReleaseId){self.until.remove(release);}}///Thecommandsthataredueforallrollouts.pub(crate)fndue_by(state:&State,reports:&DeviceReports<'_>,idle:&mutIdle)->Vec<Command>{letcatalog=state.catalog();letround=Round::new(state,reports);letmuttokens=Tokens::of(catalog);letmutcommands=Vec::new();forstoredincatalog.releases().values().filter(|stored|takes_steps(catalog,&stored.body)){ifidle.until.contains_key(&stored.body.id){continue;}idle.judged+=1;letview=RolloutView::of(catalog,stored);//Aclosedcellalsowaitsforotherrollouts.lethas_closed_cell=view.rollout().cells.values().any(|cell|cell.state==CellState::Closed);letis_scanning=reports.ledgers.coverage(view.release()).is_some_and(|coverage|coverage!=Coverage::All);matchround.step(&view,&muttokens){Some(command)=>commands.push(command),Noneifhas_closed_cell||is_scanning=>{}None=>drop(idle.until.insert(stored.body.id.clone(),round.wakeup(&view))),}}forreleaseinafter::awaited(catalog){letstored=catalog.releases().get(&release).map(|stored|RolloutView::of(catalog,stored));commands.extend(stored.map(|view|view.command(StepAction::Fire)));}commands.extend(follow(catalog));commands}///Thenexttimeatwhichonemaybecomeduewithoutnewinput.pub(crate)fnnext_due_by(state:&State,reports:&DeviceReports<'_>,idle:&Idle)->Option<Timestamp>{letcatalog=state.catalog();letround=Round::new(state,reports);letactive=catalog.releases().values().filter(|stored|takes_steps(catalog,&stored.body));letwakeup=|stored:&Stored<Release>|{idle.until.get(&stored.body.id).copied().unwrap_or_else(||round.wakeup(&RolloutView::of(catalog,stored)))};letis_adaptive=|policy:&Arc<Stored<Policy>>|{letis_active=||catalog.releases().get(&policy.body.release).is_some_and(|it|takes_steps(catalog,&it.body));policy.body.stages.iter().any(Stage::is_adaptive)&&is_active()};//Onlyadaptivegatesdependonwhichtargetsareblocked.letedge=reports.ledgers.restrictions.next_edge().filter(|_|catalog.policies().values().any(is_adaptive));active.filter_map(|stored|wakeup(stored)).chain(edge).min()}fntakes_steps(catalog:&Catalog,release:&Release)->bool{release.rollout.state!=RolloutState::Paused&&continuous::is_monitored(catalog,release)}///Whetheragateortheorderofdomainsdependsonthecountsoftherollout'scurrentstage.pub(crate)fnneeds_counts(view:&RolloutView<'_>)->bool{lethas_gate=view.stage().is_some_and(|stage|stage.gate.is_some()||stage.domains.is_some());view.rollout().stage_state!=StageState::Pending&&(has_gate||late::tests(view).next().is_some())}///Whetheragatestillevaluatesthecountsoftherollout'scurrentstage.fnis_judged(view:&RolloutView<'_>)->bool{view.is_stage_open()||late::tests(view).next().is_some()}///Theinputsofonecontrollerround.pub(crate)structRound<'a>{pub(crate)catalog:&'aCatalog,pub(crate)reports:&'aDeviceReports<'a>,pub(crate)now:Timestamp,pub(crate)freezes:Freezes<'a>,}impl<'a>Round<'a>{pub(crate)fnnew(state:&'aState,reports:&'aDeviceReports<'a>)->Self{Round{catalog:state.catalog(),reports,now:reports.now,freezes:Freezes::of(state.catalog(),state.log_time())}}///Thenextcommandforarollout.Priority:freezes,failures,wideningthestage,otherverdicts,completion,theheldmark.fnstep(&self,view:&RolloutView<'_>,tokens:&mutTokens)->Option<Command>{ifview.rollout().state==RolloutState::Completed{returnself.step_after_completion(view).map(|step|view.command(step));}if!view.is_running(self.now){returnNone;}ifletSome(step)=self.freezes.step(view,self.reports.ledgers.outage,self.now){returnSome(view.command(step));}matchself.reports.ledgers.coverage(view.release()){Some(Coverage::Part)=>returnNone,Some(Coverage::Failures(unread))=>returnself.early_failure(view,unread).map(|step|view.command(step)),Some(Coverage::All)|None=>{}}letis_frozen=self.is_suspended(view);letcounted=self.open_counts(view);letjudged=judge::step(view,&counted,self.now,is_frozen);ifletSome(StepAction::Fail{reason,..})=&judged&&reason==GATE_FAILED&&letSome(hold)=isolation::due(self.catalog,view,&counted,self.now){returnSome(hold);}lethas_failed=|step:&Option<StepAction>|matches!(step,Some(StepAction::Fail{..}));letjudged=ifhas_failed(&judged){judged}else{late::failure(self.catalog,view,&counted).or(judged)};letjudged=judged.map(|step|self.with_evidence(view,step,&counted));letheld=||self.mark_held(view,&counted,is_frozen);letstep=ifis_frozen||has_failed(&judged){judged.or_else(held)}else{letwidening=self.roster_step(view,&counted).or_else(||self.open(view,&counted,tokens));//Thecausecomesbeforetheinconclusivestate,sothatonenotificationhasboth.letjudged=ifmatches!(judged,Some(StepAction::Doubt{..})){held().or(judged)}else{judged};letcompletion=||after::completes(view,self.now).then_some(StepAction::Complete);widening.or(judged).or_else(completion).or_else(held)};step.map(|step|view.command(step))}///Acompletedrolloutfailsifitsdevicesdo,andgivesslotstoitswaitlist.fnstep_after_completion(&self,view:&RolloutView<'_>)->Option<StepAction>{self.reports.ledgers.coverage(view.release()).filter(|coverage|*coverage==Coverage::All)?;letcounted=self.counted(view);letfailure=late::failure(self.catalog,view,&counted).map(|step|self.with_evidence(view,step,&counted));lethas_waitlist=view.is_watched()&&!self.is_suspended(view);letwaitlist_step=||self.roster_step(view,&counted).or_else(||self.mark_held(view,&counted,false));failure.or_else(||has_waitlist.then(waitlist_step).flatten())}///Thechangeoftherosterorwaitlistthatisdue,unlessitadmitsdeviceswhilethegate'squeryorametricisindoubt.fnroster_step(&self,view:&RolloutView<'_>,counted:&StageCounts)->Option<StepAction>{letis_in_doubt=counted.stage.awaits_query()||||counted.stage.metrics!=MetricVerdict::Fine;//Endingthewaitlistadmitsitsdevices.self.reports.roster_step(view).filter(|step|matches!(step,StepAction::Dismiss(_))||!is_in_doubt)}///Whethertherolloutmayonlyfail:duringafreeze,oragraceperiod.pub(crate)fnis_suspended(&self,view:&RolloutView<'_>)->bool{self.freezes.stop(view.release(),self.now)||self.reports.grace(view).is_some()}///Afailurethatthedeviceswhichtheledgerstilllackscannotrefute.Nootherstepistakenbeforetheledgeriscomplete.fnearly_failure(&self,view:&RolloutView<'_>,unread:Unread)->Option<StepAction>{//Whetheraholdreplacesthefailuredependsonhowrareavalueisinthewholefleet.letmay_isolate=view.stage()?.gate.as_ref().is_some_and(|gate|!gate.isolate.is_empty());ifmay_isolate||!is_judged(view)||!needs_counts(view){returnNone;}letcounted=self.reports.counted_so_far(view,unread);letbest=judge::at_best(view,&counted,unread);letlate=|counts|late::failure(self.catalog,view,counts);//Alatefailurecarriesitscounts,whichmustbetherealones.letfailure=judge::step(view,&best,self.now,true).or_else(||late(&best).and_then(|_|late(&counted)))?;Some(self.with_evidence(view,failure,&counted))}///Thenexttimeatwhichacommandforthisactiverolloutmaybecomeduewithoutnewinput.fnwakeup(&self,view:&RolloutView<'_>)->Option<Timestamp>{letheld=held::edges(self.reports,view).into_iter().filter(|at|*at>self.now&&view.rollout().frozen_since.is_none());held.chain(self.next_at(view)).min()}///Thenexttimeatwhichitmayprogressorfailwithoutnewinput.pub(crate)fnnext_at(&self,view:&RolloutView<'_>)->Option<Timestamp>{letmutinstants:Vec<Timestamp>=self.freezes.edges(view.release(),self.now).collect();ifletSome(grace)=self.reports.grace(view){returninstants.into_iter().chain([grace.until]).min();}instants.extend(view.rollout().stage_opened_at.filter(|_|!view.is_running(self.now)));instants.extend(self.reports.next_at(view).filter(|_|view.is_stage_open()||view.stage().is_some_and(Stage::is_adaptive)));ifview.rollout().frozen_since.is_none(){instants.extend(judge::targets(view).iter().flat_map(|target|target.edges(view)));instants.extend(after::completes_at(view));}instants.into_iter().filter(|at|*at>self.now).min()}///Attachestheevidencetoaverdict.fnwith_evidence(&self,view:&RolloutView<'_>,mutstep:StepAction,counted:&StageCounts)->StepAction{ifletStepAction::Fail{reason,..}=&mutstep&&letSome(code)=ReasonCode::parse(reason)&&letSome(details)=self.reports.failure_details(view,code){*reason=code.with_details(&details);}lethas_failed=matches!(step,StepAction::Fail{..});ifletStepAction::Fail{evidence,..}|StepAction::Pass{evidence,..}=&mutstep&&evidence.is_empty(){*evidence=counted.evidence(has_failed);}step}///Thecountsforthecurrentstage;emptyifnogatestillevaluatesthem.pub(crate)fnopen_counts(&self,view:&RolloutView<'_>)->StageCounts{ifis_judged(view){self.counted(view)}else{StageCounts::default()}}///Thecountsforthecurrentstage,evenafteritsverdict.pub(crate)fncounted(&self,view:&RolloutView<'_>)->StageCounts{ifneeds_counts(view){self.reports.counted(view)}else{StageCounts::default()}}///Recordsthattherolloutisheld,ornolongeris.Thestorednumbersarenotupdatedwhilethecausestaysthesame.fnmark_held(&self,view:&RolloutView<'_>,counted:&StageCounts,is_frozen:bool)->Option<StepAction>{letheld=held::held(self.reports,view,counted,is_frozen);//Othercausesarenotjudgedduringafreeze,soclearingonewouldannounceprogressthatwasnotmade.letrecorded=view.rollout().held().map(|held|held.cause);letrecorded=recorded.filter(|cause|!is_frozen||*cause==HeldCause::ReportsRefused);letis_recorded=held.as_ref().map(held::Finding::cause)==recorded;letcan_be_held=matchwaitlist::of(view.release(),&view.policy){Some(_)=>!is_frozen&&view.rollout().frozen_since.is_none(),None=>view.is_stage_open(),};(can_be_held&&!is_recorded).then(||StepAction::SetHeld(held.map(|held|held.with_advice(self.catalog,view.release()))))}fnopen(&self,view:&RolloutView<'_>,counted:&StageCounts,tokens:&mutTokens)->Option<StepAction>{if!view.is_stage_open(){returnNone;}letdevices:BTreeMap<String,u64>=counted.cells.iter().map(|(value,counts)|(value.clone(),counts.known)).collect();letopening=domains::to_open(self.catalog,tokens,view,&devices);(!opening.is_empty()).then_some(StepAction::OpenCells(opening))}}///Foreachfollowerthelowestversionthatitlacks:theotherscomeafterit,inthenextrounds.fnfollow(catalog:&Catalog)->Vec<Command>{letmutlowest:BTreeMap<(ProductId,CohortId),(Version,&Stored<Release>,StepAction)>=BTreeMap::new();letfollowed:BTreeSet<(&ProductId,&CohortId)>=catalog.cohorts().values().filter_map(|stored|Some((&stored.body.product,stored.body.follows.as_ref()?))).collect();forstoredincatalog.releases().values().filter(|stored|followed.contains(&(&stored.body.product,&stored.body.cohort))){letrelease=&stored.body;letSome(product)=catalog.products().get(&release.product)else{continue};forstepinafter::followers(catalog,release){letStepAction::Follow{cohort}=&stepelse{continue};letSome(version)=after::version_of(catalog,&product.body,release)else{continue};letfollower=(release.product.clone(),cohort.clone());iflowest.get(&follower).is_none_or(|(found,_,_)|version.is_below(found)){lowest.insert(follower,(version,stored,step));}}}lowest.into_values().map(|(_,stored,step)|RolloutView::of(catalog,stored).command(step)).collect()}
+//! Computes the commands that are due.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tidegate_machine::{ReasonCode, State};
+use tidegate_model::{
+    Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
+    StepAction, Stored, Timestamp, Version, continuous, waitlist,
+};
+
+use crate::device_reports::DeviceReports;
+use crate::domains::Tokens;
+use crate::freeze::Freezes;
+use crate::gate_counts::StageCounts;
+use crate::judge::GATE_FAILED;
+use crate::ledgers::{Coverage, Unread};
+use crate::metrics::MetricVerdict;
+use crate::rollout_view::RolloutView;
+use crate::stale::Stale;
+use crate::{after, domains, held, isolation, judge, late};
+
+/// The rollouts for which nothing was due when they were last judged, each with the next time at which that may change.
+#[derive(Clone, Default)]
+pub(crate) struct Idle {
+    until: BTreeMap<ReleaseId, Option<Timestamp>>,
+    as_of: Timestamp,
+    /// How often a rollout was judged.
+    pub(crate) judged: u64,
+}
+
+impl Idle {
+    /// Keeps the rollouts whose inputs are unchanged and whose time has not come.
+    pub(crate) fn retain(&mut self, stale: &Stale, now: Timestamp) {
+        let is_forward = self.as_of <= now;
+        self.until.retain(|id, until| is_forward && !stale.contains(id) && until.is_none_or(|until| now < until));
+        self.as_of = now;
+    }
+
+    /// Has the rollout judged again.
+    pub(crate) fn forget(&mut self, release: &ReleaseId) {
+        self.until.remove(release);
+    }
+}
+
+/// The commands that are due for all rollouts.
+pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle) -> Vec<Command> {
+    let catalog = state.catalog();
+    let round = Round::new(state, reports);
+    let mut tokens = Tokens::of(catalog);
+    let mut commands = Vec::new();
+    for stored in catalog.releases().values().filter(|stored| takes_steps(catalog, &stored.body)) {
+        if idle.until.contains_key(&stored.body.id) {
+            continue;
+        }
+        idle.judged += 1;
+        let view = RolloutView::of(catalog, stored);
+        // A closed cell also waits for other rollouts.
+        let has_closed_cell = view.rollout().cells.values().any(|cell| cell.state == CellState::Closed);
+        let is_scanning = reports.ledgers.coverage(view.release()).is_some_and(|coverage| coverage != Coverage::All);
+        match round.step(&view, &mut tokens) {
+            Some(command) => commands.push(command),
+            None if has_closed_cell || is_scanning => {}
+            None => drop(idle.until.insert(stored.body.id.clone(), round.wakeup(&view))),
+        }
+    }
+    for release in after::awaited(catalog) {
+        let stored = catalog.releases().get(&release).map(|stored| RolloutView::of(catalog, stored));
+        commands.extend(stored.map(|view| view.command(StepAction::Fire)));
+    }
+    commands.extend(follow(catalog));
+    commands
+}
+
+/// The next time at which one may become due without new input.
+pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idle) -> Option<Timestamp> {
+    let catalog = state.catalog();
+    let round = Round::new(state, reports);
+    let active = catalog.releases().values().filter(|stored| takes_steps(catalog, &stored.body));
+    let wakeup = |stored: &Stored<Release>| {
+        idle.until.get(&stored.body.id).copied().unwrap_or_else(|| round.wakeup(&RolloutView::of(catalog, stored)))
+    };
+    let is_adaptive = |policy: &Arc<Stored<Policy>>| {
+        let is_active = || catalog.releases().get(&policy.body.release).is_some_and(|it| takes_steps(catalog, &it.body));
+        policy.body.stages.iter().any(Stage::is_adaptive) && is_active()
+    };
+    // Only adaptive gates depend on which targets are blocked.
+    let edge = reports.ledgers.restrictions.next_edge().filter(|_| catalog.policies().values().any(is_adaptive));
+    active.filter_map(|stored| wakeup(stored)).chain(edge).min()
+}
+
+fn takes_steps(catalog: &Catalog, release: &Release) -> bool {
+    release.rollout.state != RolloutState::Paused && continuous::is_monitored(catalog, release)
+}
+
+/// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
+pub(crate) fn needs_counts(view: &RolloutView<'_>) -> bool {
+    let has_gate = view.stage().is_some_and(|stage| stage.gate.is_some() || stage.domains.is_some());
+    view.rollout().stage_state != StageState::Pending && (has_gate || late::tests(view).next().is_some())
+}
+
+/// Whether a gate still evaluates the counts of the rollout's current stage.
+fn is_judged(view: &RolloutView<'_>) -> bool {
+    view.is_stage_open() || late::tests(view).next().is_some()
+}
+
+/// The inputs of one controller round.
+pub(crate) struct Round<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) reports: &'a DeviceReports<'a>,
+    pub(crate) now: Timestamp,
+    pub(crate) freezes: Freezes<'a>,
+}
+
+impl<'a> Round<'a> {
+    pub(crate) fn new(state: &'a State, reports: &'a DeviceReports<'a>) -> Self {
+        Round { catalog: state.catalog(), reports, now: reports.now, freezes: Freezes::of(state.catalog(), state.log_time()) }
+    }
+
+    /// The next command for a rollout. Priority: freezes, failures, widening the stage, other verdicts, completion, the held mark.
+    fn step(&self, view: &RolloutView<'_>, tokens: &mut Tokens) -> Option<Command> {
+        if view.rollout().state == RolloutState::Completed {
+            return self.step_after_completion(view).map(|step| view.command(step));
+        }
+        if !view.is_running(self.now) {
+            return None;
+        }
+        if let Some(step) = self.freezes.step(view, self.reports.ledgers.outage, self.now) {
+            return Some(view.command(step));
+        }
+        match self.reports.ledgers.coverage(view.release()) {
+            Some(Coverage::Part) => return None,
+            Some(Coverage::Failures(unread)) => return self.early_failure(view, unread).map(|step| view.command(step)),
+            Some(Coverage::All) | None => {}
+        }
+        let is_frozen = self.is_suspended(view);
+        let counted = self.open_counts(view);
+        let judged = judge::step(view, &counted, self.now, is_frozen);
+        if let Some(StepAction::Fail { reason, .. }) = &judged
+            && reason == GATE_FAILED
+            && let Some(hold) = isolation::due(self.catalog, view, &counted, self.now)
+        {
+            return Some(hold);
+        }
+        let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
+        let judged = if has_failed(&judged) { judged } else { late::failure(self.catalog, view, &counted).or(judged) };
+        let judged = judged.map(|step| self.with_evidence(view, step, &counted));
+        let held = || self.mark_held(view, &counted, is_frozen);
+        let step = if is_frozen || has_failed(&judged) {
+            judged.or_else(held)
+        } else {
+            let widening = self.roster_step(view, &counted).or_else(|| self.open(view, &counted, tokens));
+            // The cause comes before the inconclusive state, so that one notification has both.
+            let judged = if matches!(judged, Some(StepAction::Doubt { .. })) { held().or(judged) } else { judged };
+            let completion = || after::completes(view, self.now).then_some(StepAction::Complete);
+            widening.or(judged).or_else(completion).or_else(held)
+        };
+        step.map(|step| view.command(step))
+    }
+
+    /// A completed rollout fails if its devices do, and gives slots to its waitlist.
+    fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
+        self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
+        let counted = self.counted(view);
+        let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(view, step, &counted));
+        let has_waitlist = view.is_watched() && !self.is_suspended(view);
+        let waitlist_step = || self.roster_step(view, &counted).or_else(|| self.mark_held(view, &counted, false));
+        failure.or_else(|| has_waitlist.then(waitlist_step).flatten())
+    }
+
+    /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query or a metric is in doubt.
+    fn roster_step(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
+        let is_in_doubt =
+            counted.stage.awaits_query() || counted.stage.awaits_metric() || counted.stage.metrics != MetricVerdict::Fine;
+        // Ending the waitlist admits its devices.
+        self.reports.roster_step(view).filter(|step| matches!(step, StepAction::Dismiss(_)) || !is_in_doubt)
+    }
+
+    /// Whether the rollout may only fail: during a freeze, or a grace period.
+    pub(crate) fn is_suspended(&self, view: &RolloutView<'_>) -> bool {
+        self.freezes.stop(view.release(), self.now) || self.reports.grace(view).is_some()
+    }
+
+    /// A failure that the devices which the ledger still lacks cannot refute. No other step is taken before the ledger is complete.
+    fn early_failure(&self, view: &RolloutView<'_>, unread: Unread) -> Option<StepAction> {
+        // Whether a hold replaces the failure depends on how rare a value is in the whole fleet.
+        let may_isolate = view.stage()?.gate.as_ref().is_some_and(|gate| !gate.isolate.is_empty());
+        if may_isolate || !is_judged(view) || !needs_counts(view) {
+            return None;
+        }
+        let counted = self.reports.counted_so_far(view, unread);
+        let best = judge::at_best(view, &counted, unread);
+        let late = |counts| late::failure(self.catalog, view, counts);
+        // A late failure carries its counts, which must be the real ones.
+        let failure = judge::step(view, &best, self.now, true).or_else(|| late(&best).and_then(|_| late(&counted)))?;
+        Some(self.with_evidence(view, failure, &counted))
+    }
+
+    /// The next time at which a command for this active rollout may become due without new input.
+    fn wakeup(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
+        let held =
+            held::edges(self.reports, view).into_iter().filter(|at| *at > self.now && view.rollout().frozen_since.is_none());
+        held.chain(self.next_at(view)).min()
+    }
+
+    /// The next time at which it may progress or fail without new input.
+    pub(crate) fn next_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
+        let mut instants: Vec<Timestamp> = self.freezes.edges(view.release(), self.now).collect();
+        if let Some(grace) = self.reports.grace(view) {
+            return instants.into_iter().chain([grace.until]).min();
+        }
+        instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(self.now)));
+        instants
+            .extend(self.reports.next_at(view).filter(|_| view.is_stage_open() || view.stage().is_some_and(Stage::is_adaptive)));
+        if view.rollout().frozen_since.is_none() {
+            instants.extend(judge::targets(view).iter().flat_map(|target| target.edges(view)));
+            instants.extend(after::completes_at(view));
+        }
+        instants.into_iter().filter(|at| *at > self.now).min()
+    }
+
+    /// Attaches the evidence to a verdict.
+    fn with_evidence(&self, view: &RolloutView<'_>, mut step: StepAction, counted: &StageCounts) -> StepAction {
+        if let StepAction::Fail { reason, .. } = &mut step
+            && let Some(code) = ReasonCode::parse(reason)
+            && let Some(details) = self.reports.failure_details(view, code)
+        {
+            *reason = code.with_details(&details);
+        }
+        let has_failed = matches!(step, StepAction::Fail { .. });
+        if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
+            && evidence.is_empty()
+        {
+            *evidence = counted.evidence(has_failed);
+        }
+        step
+    }
+
+    /// The counts for the current stage; empty if no gate still evaluates them.
+    pub(crate) fn open_counts(&self, view: &RolloutView<'_>) -> StageCounts {
+        if is_judged(view) { self.counted(view) } else { StageCounts::default() }
+    }
+
+    /// The counts for the current stage, even after its verdict.
+    pub(crate) fn counted(&self, view: &RolloutView<'_>) -> StageCounts {
+        if needs_counts(view) { self.reports.counted(view) } else { StageCounts::default() }
+    }
+
+    /// Records that the rollout is held, or no longer is. The stored numbers are not updated while the cause stays the same.
+    fn mark_held(&self, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<StepAction> {
+        let held = held::held(self.reports, view, counted, is_frozen);
+        // Other causes are not judged during a freeze, so clearing one would announce progress that was not made.
+        let recorded = view.rollout().held().map(|held| held.cause);
+        let recorded = recorded.filter(|cause| !is_frozen || *cause == HeldCause::ReportsRefused);
+        let is_recorded = held.as_ref().map(held::Finding::cause) == recorded;
+        let can_be_held = match waitlist::of(view.release(), &view.policy) {
+            Some(_) => !is_frozen && view.rollout().frozen_since.is_none(),
+            None => view.is_stage_open(),
+        };
+        (can_be_held && !is_recorded)
+            .then(|| StepAction::SetHeld(held.map(|held| held.with_advice(self.catalog, view.release()))))
+    }
+
+    fn open(&self, view: &RolloutView<'_>, counted: &StageCounts, tokens: &mut Tokens) -> Option<StepAction> {
+        if !view.is_stage_open() {
+            return None;
+        }
+        let devices: BTreeMap<String, u64> = counted.cells.iter().map(|(value, counts)| (value.clone(), counts.known)).collect();
+        let opening = domains::to_open(self.catalog, tokens, view, &devices);
+        (!opening.is_empty()).then_some(StepAction::OpenCells(opening))
+    }
+}
+
+/// For each follower the lowest version that it lacks: the others come after it, in the next rounds.
+fn follow(catalog: &Catalog) -> Vec<Command> {
+    let mut lowest: BTreeMap<(ProductId, CohortId), (Version, &Stored<Release>, StepAction)> = BTreeMap::new();
+    let followed: BTreeSet<(&ProductId, &CohortId)> =
+        catalog.cohorts().values().filter_map(|stored| Some((&stored.body.product, stored.body.follows.as_ref()?))).collect();
+    for stored in catalog.releases().values().filter(|stored| followed.contains(&(&stored.body.product, &stored.body.cohort))) {
+        let release = &stored.body;
+        let Some(product) = catalog.products().get(&release.product) else { continue };
+        for step in after::followers(catalog, release) {
+            let StepAction::Follow { cohort } = &step else { continue };
+            let Some(version) = after::version_of(catalog, &product.body, release) else { continue };
+            let follower = (release.product.clone(), cohort.clone());
+            if lowest.get(&follower).is_none_or(|(found, _, _)| version.is_below(found)) {
+                lowest.insert(follower, (version, stored, step));
+            }
+        }
+    }
+    lowest.into_values().map(|(_, stored, step)| RolloutView::of(catalog, stored).command(step)).collect()
+}

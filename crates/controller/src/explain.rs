@@ -398,6 +398,9 @@ fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
         Verdict::Unsettled | Verdict::Baking if counts.adaptive.awaits_crashes => {
             "devices have crashed, so it neither grows nor passes until it is clear whether that recurs".to_owned()
         }
+        Verdict::Unsettled | Verdict::Baking if counts.awaits_metric() => {
+            "neither grows nor passes until devices report every metric that it limits".to_owned()
+        }
         Verdict::Unsettled if counts.metrics == MetricVerdict::InDoubt => {
             "neither grows nor passes while a device metric is in doubt".to_owned()
         }

@@ -45,7 +45,7 @@ pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, a
         BakeState::Open => Verdict::Unsettled,
         BakeState::Baking => Verdict::Baking,
         BakeState::Baked if gate.prometheus.is_some() && counts.query != Some(QueryState::Holds) => Verdict::Baking,
-        BakeState::Baked if counts.metrics == MetricVerdict::InDoubt => Verdict::Baking,
+        BakeState::Baked if counts.metrics == MetricVerdict::InDoubt || counts.awaits_metric() => Verdict::Baking,
         // Devices that installed late are still baking.
         BakeState::Baked if gate.adaptive && counts.known > 0 && (counts.is_growing || !counts.adaptive.is_sufficient) => {
             Verdict::Baking

@@ -58,12 +58,19 @@ pub(crate) struct GateCounts {
     pub(crate) query: Option<QueryState>,
     /// The worst verdict on a device metric.
     pub(crate) metrics: MetricVerdict,
+    /// Whether the policy limits a metric that no updated device has reported.
+    pub(crate) lacks_metric: bool,
 }
 
 impl GateCounts {
     /// Whether the query must hold before more devices are admitted. Until one runs the release, there may be nothing to measure.
     pub(crate) fn awaits_query(&self) -> bool {
         self.query.is_some_and(|query| query != QueryState::Holds) && self.all.succeeded + self.adaptive.census.healthy() > 0
+    }
+
+    /// Whether a metric must be reported before the stage grows or passes. Until a device has soaked, there is none to expect.
+    pub(crate) fn awaits_metric(&self) -> bool {
+        self.lacks_metric && self.adaptive.census.healthy() > 0
     }
 
     /// The outcomes that status reports. A deferred device has tried, and has no outcome yet.
@@ -134,6 +141,7 @@ impl StageCounts {
             Some(domain) => GateCounts {
                 query: self.stage.query,
                 metrics: self.stage.metrics,
+                lacks_metric: self.stage.lacks_metric,
                 ..self.cells.get(domain).copied().unwrap_or_default()
             },
         }

@@ -181,10 +181,14 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let slice = summary.lost_proven.as_ref().map_or_else(|| adaptive::overdue_slice(&summary.population), |it| it.0.clone());
     let outcomes = format!("tidegate {}", outcomes_command(release.as_str(), slice.as_deref()));
     let slice = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
+    let no_metric = summary.unreported_metric.as_ref().filter(|_| counts.awaits_metric() && !are_missing);
+    let no_metric = no_metric.map(|name| format!("no updated device reports the metric {name}, which the gate limits"));
     let is_hanging = census.unfinished() > census.not_begun + census.download_errors;
     let is_unconfirmed = census.healthy() == 0 && (is_hanging || census.deferred > 0);
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
+    } else if let Some(problem) = &no_metric {
+        (HeldCause::NoReports, problem.as_str(), format!("tidegate get policy {release}"))
     } else if is_adaptive && census.started() == 0 {
         let problem = "no admitted device has been offered the release; each must check within one bake, and report a version that can update to it";
         (HeldCause::NoOffers, problem, format!("tidegate check --product {product} --device KEY --explain"))

@@ -88,6 +88,8 @@ pub(crate) struct Summary {
     pub(crate) overdue_proven: Share,
     /// The comparisons of device metrics.
     pub(crate) metrics: Vec<Finding>,
+    /// A metric that the policy limits, and that no updated device has reported after its soak.
+    pub(crate) unreported_metric: Option<String>,
     /// The releases on which the control group has crashed or reported metrics, and whether each was stopped and so is left out.
     baseline: BTreeMap<String, bool>,
     /// The outcomes of the population, by the stage in which each began.

@@ -49,8 +49,8 @@ pub(crate) enum QueryState {
 /// The recent results of all rollouts. They are not replicated: a new leader runs the queries again.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Queries {
-    /// For tools that have no Prometheus.
-    are_assumed_to_hold: bool,
+    /// For tools that have neither Prometheus nor device metrics.
+    pub(crate) are_assumed_to_hold: bool,
     by_release: BTreeMap<ReleaseId, Samples>,
 }
 

@@ -16,6 +16,7 @@ struct Ending {
     state: RolloutState,
     updated: usize,
     status: String,
+    held: String,
     /// For each device, the checks that were logged after its update.
     samples: [usize; DEVICES],
 }
@@ -60,6 +61,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
         state: runner.release("r1").rollout.state,
         updated: updated.len(),
         status: runner.explain("r1").waits.join("\n") + "\nreason " + &runner.release("r1").rollout.reason,
+        held: runner.release("r1").rollout.held().map(|held| held.message).unwrap_or_default(),
         samples,
     }
 }
@@ -86,6 +88,13 @@ fn the_metrics_of_the_agent_have_limits_unless_they_are_ignored() {
     assert_stopped(play(metrics::CPU, &[], busy), 10, "metric cpu_percent: 100 on 10 updated devices, 10 before the update");
     assert_eq!(play(metrics::CPU, &["cpu_percent=ignore"], busy).updated, DEVICES);
     assert_eq!(play(metrics::CPU, &[], |_, _, age| age.map_or(0.1, |_| 1.0)).updated, DEVICES);
+}
+
+#[test]
+fn a_limit_on_a_metric_that_no_device_reports_holds_the_rollout_at_its_canaries() {
+    let Ending { state, updated, held, .. } = play("latency_ms", &["latency=+20%"], |_, _, _| 10.0);
+    assert_eq!((state, updated), (RolloutState::Active, 10));
+    assert!(held.contains("no updated device reports the metric latency,"), "{held}");
 }
 
 #[test]

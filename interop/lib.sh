@@ -57,7 +57,8 @@ stop() {
 
 device_url() { echo "https://127.0.0.$1:7400"; }
 is_ready() { curl -sf -m 2 --cacert "$work/ca.pem" "$(device_url "$1")/readyz"; }
-start_node() { spawn "node-$1" env -u TIDEGATE_BIN "$TIDEGATE_BIN" serve --config "$work/node-$1.toml"; }
+# New products are public, unless a suite sets `are_products_public=false`.
+start_node() { spawn "node-$1" env -u TIDEGATE_BIN "TIDEGATE_PRODUCTS_PUBLIC=${are_products_public:-true}" "$TIDEGATE_BIN" serve --config "$work/node-$1.toml"; }
 
 # start_cluster [SETTINGS]: nodes 127.0.0.1 to 127.0.0.3, with TLS on every listener and an admin token. @N@ is the node's number.
 start_cluster() {

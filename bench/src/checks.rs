@@ -99,7 +99,7 @@ async fn known_devices_row(plan: Plan, devices: u64, state: FleetState) -> anyho
         FleetState::Offered => fleet::load(&cluster).await,
     }
     let check = http1::post("/v1/check", &fleet::request(&format!("dev-{NUMBER}")).to_string());
-    let ours = Population::new(&cluster.nodes[0].addresses.device, check.clone(), devices);
+    let ours = Population::of_node(&cluster.nodes[0].addresses, check.clone(), devices);
     let length = ours.wait_for_response(|body| body.contains(reason)).await?.len();
     ours.load("first checks").await?;
     // The node's table of recent checks misses some devices while it grows.

@@ -26,7 +26,7 @@ pub async fn compare(plan: Plan, devices: u64) -> anyhow::Result<Vec<Comparison>
     guarded.run(&["trust", "set", "--product=app", "--device-identity=all"]).await;
     let check = http1::post("/v1/check", &fleet::request(&format!("dev-{NUMBER}")).to_string());
     let [ours, theirs] =
-        [&guarded, &open].map(|cluster| Population::new(&cluster.nodes[0].addresses.device, check.clone(), devices));
+        [&guarded, &open].map(|cluster| Population::of_node(&cluster.nodes[0].addresses, check.clone(), devices));
     eprintln!("signing {devices} credentials");
     let ours = ours.with_header(|number| {
         let claims = Claims {

@@ -154,7 +154,7 @@ pub async fn idle_polls_row(plan: Plan, devices: u64) -> anyhow::Result<Option<C
     }
     let cluster = Cluster::start_direct(3, "").await;
     cluster.apply(MANIFEST).await;
-    let population = |request| Population::new(&cluster.nodes[0].addresses.device, request, devices);
+    let population = |request| Population::of_node(&cluster.nodes[0].addresses, request, devices);
     let attributes = json!({"model": "m1", "serial": NUMBER, "version": OFFERED});
     let check = json!({"product": "desk", "device": format!("plain-{NUMBER}"), "version": OFFERED, "attributes": attributes});
     let plain = population(http1::post("/v1/check", &check.to_string()));

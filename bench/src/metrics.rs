@@ -19,7 +19,7 @@ const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct Metrics(String);
 
 impl Metrics {
-    /// Scrapes the device listener at `address`.
+    /// Scrapes the status listener at `address`.
     pub async fn scrape(address: &str) -> anyhow::Result<Self> {
         let response = fetch(address, "/metrics", &[], TIMEOUT).await?;
         anyhow::ensure!(response.status() == 200, "{address} answers /metrics with {}", response.status());
@@ -33,7 +33,7 @@ impl Metrics {
     }
 }
 
-/// Waits until at most `bytes_max` of sightings are queued on the node with this device listener.
+/// Waits until at most `bytes_max` of sightings are queued on the node with this status listener.
 pub async fn wait_for_sightings(address: &str, bytes_max: u64) -> anyhow::Result<()> {
     let began = Instant::now();
     loop {

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
+use tidegate_harness::process::Addresses;
 
 use crate::http1::Connection;
 use crate::metrics::{QUEUED_BYTES_MAX, wait_for_sightings};
@@ -25,6 +26,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Devices that send the same request, except for their number, to one listener.
 pub struct Population {
     address: String,
+    /// The status listener, if the server is a node.
+    status: Option<String>,
     request: Template,
     devices: u64,
     /// Continues across slices, so that no device repeats before all had their turn.
@@ -34,7 +37,16 @@ pub struct Population {
 impl Population {
     /// `request` is complete, and contains [`NUMBER`].
     pub fn new(address: &str, request: Vec<u8>, devices: u64) -> Self {
-        Self { address: address.to_owned(), request: Template::new(request), devices, next: Arc::default() }
+        Self { address: address.to_owned(), status: None, request: Template::new(request), devices, next: Arc::default() }
+    }
+
+    /// The devices of a node, whose queue of sightings can be awaited.
+    pub fn of_node(node: &Addresses, request: Vec<u8>, devices: u64) -> Self {
+        Self { status: Some(node.status.clone()), ..Self::new(&node.device, request, devices) }
+    }
+
+    fn status(&self) -> &str {
+        self.status.as_deref().expect("only a node has sightings")
     }
 
     /// Each device sends the header line that `header` returns for its number, as written in the request. All must have one length.
@@ -80,19 +92,19 @@ impl Population {
                 anyhow::Ok(())
             });
             try_join_all(shares).await?;
-            wait_for_sightings(&self.address, QUEUED_BYTES_MAX).await?;
+            wait_for_sightings(self.status(), QUEUED_BYTES_MAX).await?;
             if reported.elapsed() >= PROGRESS_INTERVAL {
                 eprintln!("{what}: {end} of {}", self.devices);
                 reported = Instant::now();
             }
         }
-        wait_for_sightings(&self.address, 0).await
+        wait_for_sightings(self.status(), 0).await
     }
 
     /// Like [`Self::run`], then waits for the node's sightings, which would otherwise slow the other side of the pair.
     pub async fn run_and_drain(&self, connections: usize, slice: Duration) -> anyhow::Result<Slice> {
         let measured = self.run(connections, slice).await?;
-        wait_for_sightings(&self.address, 0).await?;
+        wait_for_sightings(self.status(), 0).await?;
         Ok(measured)
     }
 

@@ -8,17 +8,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use tidegate_client::{Client, Options};
+use tidegate_client::{Client, Options, Token};
 use tidegate_harness::edge::Edge;
 use tidegate_harness::link::Links;
 use tidegate_harness::ports::free_address;
 use tidegate_harness::process::{Addresses, Build, Process};
 use tidegate_harness::small_disk::{FileSystem, SmallDisk};
+use tidegate_harness::{binary, wait};
 use tidegate_platform::{Platform, TcpNetwork};
 
 use crate::network::namespaces::{self, Namespaces};
 use crate::network::{Host, Network, dns};
 
+/// The admin token of all clients and edges.
+const TOKEN: &str = "jepsen-admin-token";
+const TOKEN_FILE: &str = "admin.token";
+const GRANT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Size of a node's dedicated disk in a short run. It is small, so that it is quick to fill.
 const DISK_MIB: u64 = 192;
 /// Only the nemesis may fill a disk. Log, history and files grow with the speed of the machine: by 25 MiB a minute on two fast cores.
@@ -54,6 +59,8 @@ pub struct Place {
     pub device: String,
     /// Admin listener.
     pub admin: String,
+    /// Status listener.
+    pub status: String,
     /// Whether it is an edge.
     pub is_edge: bool,
 }
@@ -83,17 +90,19 @@ impl Plan {
 }
 
 impl Cluster {
-    /// Creates the hosts and starts the initial voters and two chained edges. Does not wait for readiness.
+    /// Creates the hosts, starts the initial voters, creates the admin token, and starts two chained edges. Does not wait for those.
     ///
     /// # Errors
-    /// The network cannot be created.
+    /// The network or the token cannot be created.
     pub async fn start(plan: Plan, folder: &Path) -> anyhow::Result<Self> {
         let hosts = plan.node_hosts() + 2;
         let mut addresses = BTreeMap::new();
         let network = if plan.has_namespaces {
             for host in 1..=hosts {
-                let [device, admin, peer] = [7_400, 7_500, 7_600].map(|port| crate::network::address(host, port).to_string());
-                addresses.insert(host, Addresses { device, admin, peer_proxy: format!("{}:7600", dns::name(host)), peer });
+                let [device, admin, peer, status] =
+                    [7_400, 7_500, 7_600, 7_700].map(|port| crate::network::address(host, port).to_string());
+                addresses
+                    .insert(host, Addresses { device, admin, status, peer_proxy: format!("{}:7600", dns::name(host)), peer });
             }
             Network::Namespaces(Namespaces::create(hosts, plan.seed)?)
         } else {
@@ -101,15 +110,15 @@ impl Cluster {
             for host in 1..=hosts {
                 let peer = free_address();
                 let peer_proxy = links.open(u64::from(host), peer).await.to_string();
-                let [device, admin] = [free_address().to_string(), free_address().to_string()];
-                addresses.insert(host, Addresses { device, admin, peer_proxy, peer: peer.to_string() });
+                let [device, admin, status] = [(); 3].map(|()| free_address().to_string());
+                addresses.insert(host, Addresses { device, admin, status, peer_proxy, peer: peer.to_string() });
             }
             Network::Loopback(links)
         };
         let place = |(host, at): (&Host, &Addresses)| {
             let is_edge = *host > plan.node_hosts();
             let name = if is_edge { format!("e{}", host - plan.node_hosts()) } else { format!("n{host}") };
-            Place { name, host: *host, device: at.device.clone(), admin: at.admin.clone(), is_edge }
+            Place { name, host: *host, device: at.device.clone(), admin: at.admin.clone(), status: at.status.clone(), is_edge }
         };
         let mut cluster = Self {
             network,
@@ -127,12 +136,36 @@ impl Cluster {
         for host in 1..=cluster.plan.nodes {
             cluster.add_node(host, &bootstrap);
         }
+        cluster.grant_token().await?;
         let upstream = cluster.upstreams().join(",");
         let first = cluster.plan.node_hosts() + 1;
         cluster.add_edge(first, &upstream);
         let upstream = cluster.edges[&first].endpoint();
         cluster.add_edge(first + 1, &upstream);
         Ok(cluster)
+    }
+
+    /// Creates the first token as an owner does: an admin port that is not on loopback serves nobody before that.
+    async fn grant_token(&self) -> anyhow::Result<()> {
+        let token_file = self.folder.join(TOKEN_FILE);
+        std::fs::write(&token_file, TOKEN)?;
+        let grants = self.nodes.values().map(|node| async {
+            let has_data = || async { node.data().join("identity").exists().then_some(()) };
+            wait::within(GRANT_TIMEOUT, has_data).await.context("a node does not start")?;
+            let mut grant = tokio::process::Command::new(binary::path());
+            grant.args(["cluster", "grant-admin", "jepsen", "--secret-file"]).arg(&token_file);
+            let output = grant.arg("--node-data-dir").arg(node.data()).output().await?;
+            anyhow::ensure!(output.status.success(), "cannot request a token: {}", String::from_utf8_lossy(&output.stderr));
+            Ok(())
+        });
+        for grant in grants {
+            grant.await?;
+        }
+        for host in self.nodes.keys() {
+            let is_granted = || async { client_at(self.place(*host), GRANT_TIMEOUT).cluster_status().await.ok() };
+            wait::within(GRANT_TIMEOUT, is_granted).await.context("the nodes do not create the token")?;
+        }
+        Ok(())
     }
 
     /// Starts a new node with an empty disk on a free host; returns its id.
@@ -159,8 +192,10 @@ impl Cluster {
 
     fn add_edge(&mut self, host: Host, upstream: &str) {
         let name = self.place(host).name.clone();
-        let listen = [self.addresses[&host].device.clone(), self.addresses[&host].admin.clone()];
-        let mut edge = Edge::prepare(&self.folder, &name, listen, upstream, &["--insecure"]);
+        let Addresses { device, admin, status, .. } = self.addresses[&host].clone();
+        let token_file = self.folder.join(TOKEN_FILE).display().to_string();
+        let more = ["--insecure", "--token-file", &token_file];
+        let mut edge = Edge::prepare(&self.folder, &name, [device, admin, status], upstream, &more);
         if self.plan.has_namespaces {
             edge.set_launcher(namespaces::launcher(host));
         }
@@ -297,6 +332,7 @@ pub fn client_at(place: &Place, deadline: Duration) -> Client {
 fn client_of(endpoints: &[String], deadline: Duration) -> Client {
     let mut options = Options::new(endpoints).expect("addresses of hosts are endpoints");
     options.deadline = deadline;
+    options.token = Some(Token::new(TOKEN).expect("it is plain text"));
     Client::new(options, &Platform::system(), Arc::new(TcpNetwork))
 }
 

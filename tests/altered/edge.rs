@@ -65,6 +65,7 @@ fn read(mut words: impl Iterator<Item = String>) -> anyhow::Result<(Config, bool
             "--listen-device" => config.listen_device = value.parse()?,
             "--listen-admin" => config.listen_admin = value.parse()?,
             "--listen-status" => config.listen_status = Some(value.parse()?),
+            "--token-file" => config.authorization = Some(format!("Bearer {}", std::fs::read_to_string(&value)?.trim())),
             "--max-staleness" => config.max_staleness = time()?,
             "--probe" => config.probe_interval = time()?,
             "--drain" => config.drain = time()?,

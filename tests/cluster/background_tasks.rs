@@ -11,7 +11,7 @@ const ALARM: &str = "cannot delete unused files";
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_task_shows_in_the_dashboard_the_status_and_doctor() {
     let cluster = Cluster::start_with(1, "payloads.gc_grace = \"10s\"").await;
-    let alarms = async || Some(cluster.device(0).get("/v1/status", TIMEOUT).await.ok()?.body["alarms"].to_string());
+    let alarms = async || Some(cluster.monitor(0).get("/v1/status", TIMEOUT).await.ok()?.body["alarms"].to_string());
     let lists = cluster.nodes[0].data().join("payloads/lists");
     std::fs::remove_dir(&lists).expect("the folder is writable");
     std::fs::write(&lists, "").expect("the folder is writable");

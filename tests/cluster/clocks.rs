@@ -77,7 +77,7 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
                 answers += 1;
             }
         }
-        let page = devices[victim].get("/v1/status", TIMEOUT).await.expect("every node answers").body;
+        let page = cluster.monitor(victim).get("/v1/status", TIMEOUT).await.expect("every node answers").body;
         let is_alarmed = page.to_string().contains("the wall clock is");
         // Keep checking for a few more probes and heartbeats.
         if is_alarmed && begun.elapsed() > Duration::from_millis(800) {
@@ -88,7 +88,7 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
 }
 
 async fn until_alarm_clears(cluster: &Cluster, victim: usize) {
-    let device = Mutex::new(cluster.device(victim));
+    let device = Mutex::new(cluster.monitor(victim));
     wait::until("the alarm is cleared and the node is fresh", TIMEOUT, || async {
         let page = device.lock().await.get("/v1/status", TIMEOUT).await.ok()?.body;
         // Resetting the clock drops the proof of freshness, and the next one can come after the alarm has cleared.

@@ -135,7 +135,7 @@ async fn every_route_admits_the_same_reports_and_counts_the_rest() {
         let (_, shown, _) = cluster.try_run(command).await;
         assert!(shown.contains("discarded reports: 18 without a valid device token, 3 from decommissioned devices"), "{shown}");
     }
-    let metrics = cluster.device(0).get("/metrics", TIMEOUT).await.expect("the node answers").body;
+    let metrics = cluster.monitor(0).get("/metrics", TIMEOUT).await.expect("the node answers").body;
     let series = r#"tidegate_reports_discarded_total{kind="event",reason="unauthenticated"} 18"#;
     assert!(metrics.as_str().is_some_and(|text| text.contains(series)), "{metrics}");
 }

@@ -150,7 +150,7 @@ async fn a_draining_leader_without_a_quorum_answers_pending_writes() {
 
 /// Entries that a node has proposed as the leader.
 async fn proposals(cluster: &Cluster, node: usize) -> u64 {
-    let page = cluster.device(node).get("/metrics", TIMEOUT).await.expect("a running node serves metrics").body;
+    let page = cluster.monitor(node).get("/metrics", TIMEOUT).await.expect("a running node serves metrics").body;
     let page = page.as_str().expect("metrics are text");
     let line = page.lines().find_map(|line| line.strip_prefix("tidegate_proposals "));
     line.and_then(|count| count.trim().parse().ok()).unwrap_or_else(|| panic!("no count of proposals in\n{page}"))

@@ -123,7 +123,7 @@ async fn an_upstream_of_another_cluster_is_rejected() {
 
     edge.set_upstream(&foreign.endpoints());
     edge.run();
-    let metrics = Mutex::new(Device::new(&edge.device));
+    let metrics = Mutex::new(Device::new(&edge.status));
     wait::until("the rejection is counted", TIMEOUT, || async {
         let page = metrics.lock().await.get("/metrics", Duration::from_secs(1)).await.ok()?.body;
         let count = page.as_str()?.lines().find_map(|line| line.strip_prefix("tidegate_edge_refused_total "))?;
@@ -167,7 +167,7 @@ async fn a_recreated_cluster_is_rejected_logged_once_and_counted() {
     fleet::load(&recreated).await;
     edge.set_upstream(&recreated.endpoints());
     edge.run();
-    let metrics = Mutex::new(Device::new(&edge.device));
+    let metrics = Mutex::new(Device::new(&edge.status));
     wait::until("several attempts are counted", TIMEOUT, || async {
         let page = metrics.lock().await.get("/metrics", Duration::from_secs(1)).await.ok()?.body;
         let count = page.as_str()?.lines().find_map(|line| line.strip_prefix("tidegate_edge_refused_total "))?;

@@ -97,7 +97,7 @@ impl Site {
 
     async fn wait_for_metrics(&self, what: &str, matches: impl Fn(&str) -> bool) {
         wait::until(what, TIMEOUT, || async {
-            let page = self.cluster.device(0).get("/metrics", TIMEOUT).await.ok()?.body;
+            let page = self.cluster.monitor(0).get("/metrics", TIMEOUT).await.ok()?.body;
             matches(page.as_str()?).then_some(())
         })
         .await;

@@ -136,7 +136,7 @@ async fn hawkbit_targets_keep_their_installed_version() {
     let cluster = Cluster::start(1).await;
     let (target, unknown) = (r#"{"controllerId":"d1","updateStatus":"in_sync"}"#, "without a valid installed version: 1");
     let (_, notes) = import_text(&cluster, "hawkbit", target, &[]).await;
-    assert!(notes.contains(unknown) && notes.contains("admits unregistered devices"), "{notes}");
+    assert!(notes.contains(unknown), "{notes}");
     import_text(&cluster, "hawkbit", target, &["--installed-version", "1.0.0.17"]).await;
     assert!(!import_text(&cluster, "hawkbit", target, &[]).await.1.contains(unknown));
     assert_has(&cluster, &["device", "d1", "--product", "app"], &["installed_version", "1.0.0.17"]).await;

@@ -161,7 +161,7 @@ async fn all_nodes_report_the_same_member_states() {
         .await;
         for node in others {
             wait::until(&format!("the dashboard of node index {node} has an alarm"), TIMEOUT, || async {
-                let page = cluster.device(node).get("/v1/status", TIMEOUT).await.ok()?.body;
+                let page = cluster.monitor(node).get("/v1/status", TIMEOUT).await.ok()?.body;
                 page["alarms"].to_string().contains(&format!("node {id} is away since 2")).then_some(())
             })
             .await;

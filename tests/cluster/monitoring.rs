@@ -35,7 +35,7 @@ async fn every_metric_of_alerts_and_dashboard_is_there() {
     let mut device = Device::new(dev.address(7_401));
     let timeout = Duration::from_secs(5);
     device.check(&serde_json::json!({"product": "phone-os", "device": "d1"}), timeout).await.expect("the node answers");
-    let page = device.get("/metrics", timeout).await.expect("the node answers").body;
+    let page = Device::new(dev.address(7_801)).get("/metrics", timeout).await.expect("the node answers").body;
     let exported = metrics(page.as_str().expect("metrics are text"));
     for file in ["alerts.yaml", "dashboard.json"] {
         let text = read(file);

@@ -32,7 +32,7 @@ impl Site {
         let folder = tempfile::TempDir::new().expect("there is a temporary folder");
         let mut addresses = Vec::new();
         for node in 1..=NODES {
-            for base in [7_400, 7_500, 7_600] {
+            for base in [7_400, 7_500, 7_600, 7_700] {
                 addresses.push((format!("127.0.0.1:{}", base + node), ports::free_address().to_string()));
             }
         }
@@ -47,11 +47,13 @@ impl Site {
             let first = format!("cluster.bootstrap = [{}]\n", bootstrap.join(", "));
             let bootstrap = if node <= VOTERS { first.as_str() } else { "" };
             let text = format!(
-                "node.id = {node}\nnode.data_dir = \"data-{node}\"\ncluster.epoch = 1\n{bootstrap}\
-                 listen.device = \"127.0.0.1:{}\"\nlisten.admin = \"127.0.0.1:{}\"\nlisten.peer = \"127.0.0.1:{}\"\n",
+                "node.id = {node}\nnode.data_dir = \"data-{node}\"\ncluster.epoch = 1\nproducts.public = true\n{bootstrap}\
+                 listen.device = \"127.0.0.1:{}\"\nlisten.admin = \"127.0.0.1:{}\"\nlisten.peer = \"127.0.0.1:{}\"\n\
+                 listen.status = \"127.0.0.1:{}\"\n",
                 7_400 + node,
                 7_500 + node,
-                7_600 + node
+                7_600 + node,
+                7_700 + node
             );
             site.write(&format!("node-{node}.toml"), &site.substitute_addresses(&text));
         }

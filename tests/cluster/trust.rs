@@ -15,7 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a transcript in the cluster's folder. A command that ends with `# retry` is repeated until its output matches.
 async fn run(cluster: &Cluster, transcript: &str) {
-    let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints()), ("NODE", cluster.nodes[0].addresses.device.clone())];
+    let node = &cluster.nodes[0].addresses;
+    let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints()), ("NODE", node.device.clone()), ("STATUS", node.status.clone())];
     let lines: Vec<_> = ["```console"].into_iter().chain(transcript.trim().lines().map(str::trim)).collect();
     for step in console::steps(&lines.join("\n")) {
         console::run("the transcript", &step, cluster.folder.path(), &variables, |command| command.ends_with("# retry")).await;

@@ -53,7 +53,10 @@ async fn without_the_event_log_only_the_completed_release_is_offered() {
         assert_eq!(first.body["reason"], "SNAPSHOT_STALE");
         expect(&addresses, version).await;
     }
-    for (address, line) in [(&node, "tidegate_rollouts_withheld 1\n"), (&chained.device, "tidegate_edge_rollouts_withheld 1\n")] {
+    for (address, line) in [
+        (&cluster.nodes[0].addresses.status, "tidegate_rollouts_withheld 1\n"),
+        (&chained.status, "tidegate_edge_rollouts_withheld 1\n"),
+    ] {
         let is_exported = || async { Device::new(address).get("/metrics", TIMEOUT).await.ok()?.body.as_str()?.find(line) };
         wait::until(line, TIMEOUT, is_exported).await;
     }
@@ -66,7 +69,7 @@ async fn without_the_event_log_only_the_completed_release_is_offered() {
     for node in &cluster.nodes {
         let cause = "cause=\"AWAITING_RESENDS\"";
         let metrics =
-            || async { Device::new(&node.addresses.device).get("/metrics", TIMEOUT).await.ok()?.body.as_str()?.find(cause) };
+            || async { Device::new(&node.addresses.status).get("/metrics", TIMEOUT).await.ok()?.body.as_str()?.find(cause) };
         wait::until("every node exports the wait for resends", TIMEOUT, metrics).await;
     }
 }

@@ -27,7 +27,8 @@ pub struct Cluster {
 /// Addresses of a node without any proxy.
 fn direct_addresses() -> Addresses {
     let peer = free_address().to_string();
-    Addresses { device: free_address().to_string(), admin: free_address().to_string(), peer: peer.clone(), peer_proxy: peer }
+    let [device, admin, status] = [(); 3].map(|()| free_address().to_string());
+    Addresses { device, admin, status, peer: peer.clone(), peer_proxy: peer }
 }
 
 /// Addresses of a node, with a proxy in front of its peer listener.
@@ -37,6 +38,7 @@ async fn proxied_addresses(links: &Links, id: u64) -> Addresses {
     Addresses {
         device: free_address().to_string(),
         admin: free_address().to_string(),
+        status: free_address().to_string(),
         peer: peer.to_string(),
         peer_proxy: proxy.to_string(),
     }
@@ -189,6 +191,11 @@ impl Cluster {
     /// An HTTP client for the device listener of the node at this index.
     pub fn device(&self, index: usize) -> Device {
         Device::new(&self.nodes[index].addresses.device)
+    }
+
+    /// A client of the node's status listener, which has the metrics.
+    pub fn monitor(&self, index: usize) -> Device {
+        Device::new(&self.nodes[index].addresses.status)
     }
 }
 

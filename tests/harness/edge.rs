@@ -21,6 +21,8 @@ pub struct Edge {
     pub device: String,
     /// Admin listener.
     pub admin: String,
+    /// Status listener.
+    pub status: String,
     upstream: String,
     products: Vec<String>,
     more: Vec<String>,
@@ -38,19 +40,20 @@ impl Edge {
 
     /// Like [`Self::start`], with extra arguments.
     pub fn start_with(folder: &Path, name: &str, upstream: &str, products: &[&str], more: &[&str]) -> Self {
-        let listen = [free_address().to_string(), free_address().to_string()];
+        let listen = [(); 3].map(|()| free_address().to_string());
         let mut edge = Self::prepare(folder, name, listen, upstream, more);
         edge.products = products.iter().map(|&product| product.to_owned()).collect();
         edge.run();
         edge
     }
 
-    /// Configures an edge with these device and admin addresses and extra arguments, without starting it.
-    pub fn prepare(folder: &Path, name: &str, [device, admin]: [String; 2], upstream: &str, more: &[&str]) -> Self {
+    /// Configures an edge with these device, admin and status addresses and extra arguments, without starting it.
+    pub fn prepare(folder: &Path, name: &str, [device, admin, status]: [String; 3], upstream: &str, more: &[&str]) -> Self {
         let edge = Self {
             name: name.to_owned(),
             device,
             admin,
+            status,
             upstream: upstream.to_owned(),
             products: Vec::new(),
             more: more.iter().map(|&argument| argument.to_owned()).collect(),
@@ -75,7 +78,7 @@ impl Edge {
         };
         command.args(["--name", &self.name, "--upstream", &self.upstream]);
         command
-            .args(["--listen-device", &self.device, "--listen-admin", &self.admin, "--data-dir"])
+            .args(["--listen-device", &self.device, "--listen-admin", &self.admin, "--listen-status", &self.status, "--data-dir"])
             .arg(self.folder.join("data"));
         if !self.products.is_empty() {
             command.args(["--product", &self.products.join(",")]);

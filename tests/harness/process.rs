@@ -15,6 +15,8 @@ pub struct Addresses {
     pub device: String,
     /// Admin listener.
     pub admin: String,
+    /// Status listener.
+    pub status: String,
     /// Peer listener, behind its proxy.
     pub peer: String,
     /// The advertised address: that of the proxy.
@@ -62,6 +64,13 @@ impl Build {
         if let Self::Other(path) = self { path } else { binary::path() }
     }
 
+    /// Released builds refuse settings that they do not know.
+    fn has_setting(self, key: &str) -> bool {
+        let Self::Other(path) = self else { return true };
+        let help = Command::new(path).args(["serve", "--help"]).output().expect("the binary starts");
+        String::from_utf8_lossy(&help.stdout).contains(&format!("--{} ", key.replace('.', "-")))
+    }
+
     fn takes_commands(self) -> bool {
         !matches!(self, Self::Product | Self::Other(_))
     }
@@ -89,18 +98,23 @@ pub struct Process {
 
 impl Process {
     /// Writes the configuration without starting the node. `extra` is appended to the file, and may set `cluster.name`.
+    /// New products are public, unless it sets `products.public`.
     pub fn new(folder: &Path, id: u64, addresses: Addresses, bootstrap: &[String], extra: &str, build: Build) -> Self {
         let folder = folder.join(format!("node-{id}"));
         std::fs::create_dir_all(&folder).expect("the test's folder can be written");
         let list: Vec<String> = bootstrap.iter().map(|address| format!("{address:?}")).collect();
         let name = if extra.contains("cluster.name") { "" } else { "cluster.name = \"test\"\n" };
+        let is_public = !extra.contains("products.public") && build.has_setting("products.public");
+        let public = if is_public { "products.public = true\n" } else { "" };
         let text = format!(
-            "node.id = {id}\nnode.data_dir = {data:?}\n{name}cluster.bootstrap = [{list}]\n\
-             listen.device = {device:?}\nlisten.admin = {admin:?}\nlisten.peer = {peer:?}\nadvertise.peer = {proxy:?}\n{extra}\n",
+            "node.id = {id}\nnode.data_dir = {data:?}\n{name}{public}cluster.bootstrap = [{list}]\n\
+             listen.device = {device:?}\nlisten.admin = {admin:?}\nlisten.status = {status:?}\n\
+             listen.peer = {peer:?}\nadvertise.peer = {proxy:?}\n{extra}\n",
             data = folder.join("data"),
             list = list.join(", "),
             device = addresses.device,
             admin = addresses.admin,
+            status = addresses.status,
             peer = addresses.peer,
             proxy = addresses.peer_proxy,
         );

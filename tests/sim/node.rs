@@ -156,6 +156,7 @@ impl Node {
             ("listen.peer", &listen),
             ("advertise.peer", &advertised),
             ("insecure", "true"),
+            ("products.public", "true"),
             ("limits.write_timeout", "2500ms"),
             ("limits.read_timeout", "2500ms"),
         ];

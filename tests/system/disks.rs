@@ -174,7 +174,7 @@ async fn a_full_disk_of_the_leader_lets_pauses_through_and_clears_by_itself() {
     let client = fleet::client(&cluster, &[0, 1, 2], Duration::from_secs(20));
     let written = until_low(&client).await;
     cluster.run(&["rollout", "pause", fleet::NEW, "--reason", "the disk is full"]).await;
-    let status = cluster.device(0).get("/v1/status", TIMEOUT).await.expect("every node answers").body;
+    let status = cluster.monitor(0).get("/v1/status", TIMEOUT).await.expect("every node answers").body;
     assert!(status.to_string().contains("the disk is nearly full"), "{status}");
     disk.empty();
     let emptied = Instant::now();

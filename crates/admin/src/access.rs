@@ -118,9 +118,13 @@ impl Admin {
     pub fn authenticate(&self, authorization: Option<&[u8]>) -> Result<Caller> {
         let state = &self.backends.replica.snapshots.peek().state;
         if self.backends.is_auth_required && state.tokens().is_empty() {
-            return Err(RequestError::Unauthenticated(
-                authorization.map_or(Unauthenticated::Missing, |_| Unauthenticated::Unknown),
-            ));
+            // A node that has not joined or caught up cannot tell, and the client must try another.
+            let is_current = self.backends.replica.is_fresh();
+            return Err(if is_current {
+                RequestError::Unauthenticated(Unauthenticated::NoTokens)
+            } else {
+                RequestError::NoLeader
+            });
         }
         Caller::identify(state, authorization, self.backends.replica.now())
     }
@@ -128,7 +132,7 @@ impl Admin {
     /// Like [`Self::authenticate`], but catches up before it refuses a token that a login on another node may just have issued.
     pub async fn authenticate_fresh(&self, authorization: Option<&[u8]>) -> Result<Caller> {
         match self.authenticate(authorization) {
-            Err(RequestError::Unauthenticated(Unauthenticated::Unknown)) => {
+            Err(RequestError::Unauthenticated(Unauthenticated::Unknown | Unauthenticated::NoTokens)) => {
                 self.await_logins().await;
                 self.authenticate(authorization)
             }

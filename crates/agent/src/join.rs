@@ -206,12 +206,13 @@ async fn pin_root(
     }
     let identity = Identity { product: product.as_str().into(), device: machine.device.as_str().into(), token };
     let fetch = async || trust::fetch_root(upstreams, identity.clone()).await.map_err(JoinError::Refused);
-    let mut root = fetch().await?;
-    if root.is_none() && !are_nodes(&upstreams.configured, machine) {
+    let mut root = fetch().await;
+    // An edge may not have the root yet, or the issuer of the credential.
+    if !matches!(root, Ok(Some(_))) && !are_nodes(&upstreams.configured, machine) {
         tokio::time::sleep(EDGE_LAG).await;
-        root = fetch().await?;
+        root = fetch().await;
     }
-    let Some(root) = root else { return Ok(false) };
+    let Some(root) = root? else { return Ok(false) };
     write(vfs, path, &root)?;
     trust::read_root(vfs, path, product.as_str()).inspect_err(|_| drop(vfs.remove_file(path))).map_err(AgentError::from)?;
     Ok(true)

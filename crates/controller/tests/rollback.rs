@@ -329,9 +329,16 @@ fn a_failed_gate_rolls_back_only_if_that_is_asked_for_and_its_reports_are_truste
             (gate.auto_rollback, gate.trust_anonymous_reports) = (by_gate, trusts);
         }
         let mut runner = with_fleet(policy, 100);
+        let stored = &runner.state.catalog().products()[&os()].body;
+        // A private product authenticates its reports without a guard.
+        let is_private = is_authenticated && by_gate;
+        let access = Some(if is_private { tidegate_model::Access::Private } else { tidegate_model::Access::Public });
+        let spec = tidegate_model::Spec::Product(tidegate_model::Product { access, ..stored.clone() });
+        runner.propose("anonymous", Command::Apply(vec![tidegate_model::Document { spec, expected_version: None }])).unwrap();
         let settings = RollbackSettings { is_automatic: by_product, trusts_anonymous_reports: trusts, ..Default::default() };
         runner.propose("anonymous", Command::RollbackSettings(RollbackSettingsChange { product: os(), settings })).unwrap();
-        let change = ProductChange::Identity(if is_authenticated { IdentityMode::Reports } else { IdentityMode::Observe });
+        let change =
+            ProductChange::Identity(if is_authenticated && !is_private { IdentityMode::Reports } else { IdentityMode::Observe });
         runner.propose("anonymous", TrustChange::Product { product: os(), change }.into()).unwrap();
         play(&mut runner, 0..100, 1, |_| &[Succeeded, RolledBackLocally]);
         let is_automatic = (by_gate || by_product) && (is_authenticated || trusts);

@@ -101,6 +101,9 @@ impl Config {
         let is_distinct = self.listen_device != self.listen_admin || self.listen_device.port() == 0;
         let distinct_rule = format!("must differ from listen-device {}", self.listen_device);
         rule(is_distinct, "listen-admin", self.listen_admin.to_string(), distinct_rule);
+        let is_closed = self.authorization.is_some() || self.listen_admin.ip().is_loopback();
+        let closed_rule = "must be a loopback address without token-file, whose token followers must present".to_owned();
+        rule(is_closed, "listen-admin", self.listen_admin.to_string(), closed_rule);
         if let Some(status) = self.listen_status {
             let is_taken = [self.listen_device, self.listen_admin].contains(&status) && status.port() != 0;
             let distinct_rule = "must differ from listen-device and listen-admin".to_owned();
@@ -179,6 +182,17 @@ mod tests {
             ["name", "probe"],
             "all of them at once"
         );
+    }
+
+    #[test]
+    fn an_admin_port_that_is_not_on_loopback_needs_a_token() {
+        let open = |c: &mut Config| (c.listen_admin, c.is_insecure) = ("0.0.0.0:7500".parse().unwrap(), true);
+        assert_eq!(invalid_settings(open), ["listen-admin"]);
+        let closed = |c: &mut Config| {
+            open(c);
+            c.authorization = Some("Bearer secret".to_owned());
+        };
+        assert!(invalid_settings(closed).is_empty());
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_controller::health::Attribution;
-use tidegate_gateway::admission::{Discard, Rules, Sender, Unproven, admit};
+use tidegate_gateway::admission::{Admitted, Discard, Rules, Sender, Unproven, admit};
 use tidegate_gateway::{Delivery, DeviceToken, DropReason, IngestCounts, event_rules};
 use tidegate_model::identity::{BATCH_ATTRIBUTE, BOOT_ATTRIBUTE, ISSUER_ATTRIBUTE};
 use tidegate_model::limits::ATTRIBUTES_MAX;
@@ -23,6 +23,7 @@ use crate::convert;
 use crate::events::Events;
 use crate::limits::SIGHTING_BYTES_MAX;
 use crate::shedding::PendingEvents;
+use crate::shown_credentials::TOKEN_ISSUER;
 
 impl Events {
     /// Records events from the device port of this node or an edge. `token_of` returns the token of the event at an index.
@@ -66,13 +67,15 @@ impl Events {
         if verdicts.iter().any(|verdict| verdict.is_err()) {
             verdicts = admit_all(&*self.read_before_refusing().await?);
         }
+        self.require_shown_credentials(events.iter().map(|it| (&*it.product, &*it.device)), &mut verdicts);
         let (mut admitted, mut discarded, mut unproven) = (Vec::new(), Vec::new(), Vec::new());
         {
             let published = self.replica.snapshots.load();
             let catalog = published.state.catalog();
             for ((event, parsed), verdict) in events.into_iter().zip(parsed).zip(verdicts) {
                 match verdict {
-                    Ok(cause) => {
+                    Ok(sender) => {
+                        let cause = observed(&published, &event.product, sender);
                         unproven.extend(cause.map(|cause| (event.product.clone(), event.device.clone(), cause)));
                         admitted.push((event, parsed));
                     }
@@ -124,15 +127,15 @@ impl Events {
             verdicts = admit_sightings(rules(&published, self.replica.now()), &sightings).await;
         }
         let (mut admitted, mut discarded, mut unproven, mut invalid) = (Vec::new(), Vec::new(), Vec::new(), 0);
-        let guards = self.replica.snapshots.peek().state.trust().products.clone();
+        self.require_shown_credentials(sightings.iter().map(|it| (&*it.product, &*it.device)), &mut verdicts);
         for (mut sighting, verdict) in sightings.into_iter().zip(verdicts) {
             match verdict {
                 Ok(_) if sighting.encoded_len() > SIGHTING_BYTES_MAX || DeviceKey::new(&sighting.device).is_err() => invalid += 1,
-                Ok(cause) => {
+                Ok(sender) => {
+                    let cause = observed(&self.replica.snapshots.peek(), &sighting.product, sender);
                     unproven.extend(cause.map(|cause| (sighting.product.clone(), sighting.device.clone(), cause)));
                     self.watch_boot(&sighting);
-                    let is_verified = guards.get(&*sighting.product).is_some_and(|trust| trust.identity > IdentityMode::Off);
-                    record_issuer(&mut sighting, is_verified && cause.is_none());
+                    record_issuer(&mut sighting, sender == Admitted::Proven);
                     admitted.push(without_token(sighting));
                 }
                 Err(reason) => discarded.push((sighting, reason)),
@@ -191,7 +194,13 @@ fn rules(published: &Published, now: Timestamp) -> Rules<'_> {
     Rules { catalog: published.state.catalog(), trust: &published.state.trust().products, now }
 }
 
-async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result<Option<Unproven>, Discard>> {
+/// Why a stricter mode would discard an admitted report, if its product counts those.
+fn observed(published: &Published, product: &str, sender: Admitted) -> Option<Unproven> {
+    let Admitted::Unproven(cause) = sender else { return None };
+    published.state.trust().products.get(product).filter(|trust| trust.identity == IdentityMode::Observe).map(|_| cause)
+}
+
+async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result<Admitted, Discard>> {
     let mut verdicts = Vec::with_capacity(sightings.len());
     for Sighting { product, device, authorization, .. } in sightings {
         verdicts.push(admit(rules, product, device, Sender::Device(&DeviceToken::new(authorization))));
@@ -203,7 +212,8 @@ async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result
     verdicts
 }
 
-/// Stores who vouches for the device as attributes, so that a revocation can count the devices that it would refuse.
+/// Stores who vouches for the device as attributes, so that its key stays bound to a credential, and a revocation can count the
+/// devices that it would refuse.
 fn record_issuer(sighting: &mut Sighting, is_proven: bool) {
     let attributes = &mut sighting.attributes;
     attributes.retain(|name, _| name != BATCH_ATTRIBUTE && name != ISSUER_ATTRIBUTE);
@@ -217,7 +227,7 @@ fn record_issuer(sighting: &mut Sighting, is_proven: bool) {
             attributes.insert(BATCH_ATTRIBUTE.to_owned(), credential.claims().batch.to_owned());
             hex::encode(credential.issuer_hint())
         }
-        (Err(_), None) => "token".to_owned(),
+        (Err(_), None) => TOKEN_ISSUER.to_owned(),
     };
     attributes.insert(ISSUER_ATTRIBUTE.to_owned(), issuer);
 }

@@ -105,7 +105,7 @@ pub(crate) fn key(product: &str, release: &str) -> String {
 
 /// Empty if there was no credential to find fault with.
 fn describe(cause: Unproven) -> String {
-    if cause == Unproven::Missing { String::new() } else { cause.to_string() }
+    if matches!(cause, Unproven::Missing | Unproven::Private) { String::new() } else { cause.to_string() }
 }
 
 fn zero(product: &str, release: Option<&ReleaseId>, device: &str, now: Timestamp) -> DiscardedReports {

@@ -65,6 +65,7 @@ mod scrub;
 mod service;
 mod shared_controller;
 mod shedding;
+mod shown_credentials;
 mod state;
 mod status;
 mod step_retries;

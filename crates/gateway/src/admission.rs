@@ -8,7 +8,7 @@ use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use sha2::{Digest as _, Sha256};
 use tidegate_check::SnapshotGuard;
-use tidegate_model::{Catalog, DeviceRecord, DeviceState, Digest, IdentityMode, Product, Timestamp, TrustTable};
+use tidegate_model::{Catalog, DeviceRecord, DeviceState, Digest, IdentityMode, Product, ProductTrust, Timestamp, TrustTable};
 use tidegate_signing::CertifiedDevice;
 pub use tidegate_signing::Unproven;
 
@@ -21,6 +21,17 @@ pub enum Sender<'a> {
     /// A client of the device port.
     Device(&'a DeviceToken),
     /// A caller of the admin API with the role `operate`. It may change device tokens, so it needs none, and may name any device.
+    Operator,
+}
+
+/// Who stands behind an admitted report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Admitted {
+    /// The device, by its own credential or token.
+    Proven,
+    /// Anybody who may use the product, for this reason.
+    Unproven(Unproven),
+    /// An operator.
     Operator,
 }
 
@@ -54,19 +65,37 @@ impl<'a> Rules<'a> {
     /// Admits a check or download. `device` is `None` if the request names none; then any device of the product may send it.
     #[inline]
     pub(crate) fn admit_request(self, product: &str, device: Option<&str>, token: &DeviceToken) -> Result<(), Unproven> {
-        self.prove(IdentityMode::All, product, device, token).unwrap_or(Ok(()))
+        let prove = || self.prove(product, device, token);
+        if self.guard(product) == IdentityMode::All {
+            return prove();
+        }
+        match self.catalog.products().get(product).map(|stored| &stored.body).filter(|product| product.is_private()) {
+            Some(product) => prove().or_else(|cause| admit_to_private(product, token, cause)),
+            None => Ok(()),
+        }
     }
 
-    /// Whether the token proves the device's identity; `None` if the product's mode is below `from`. A device's own token is proof
-    /// too, but one that all devices share is not.
-    fn prove(self, from: IdentityMode, product: &str, device: Option<&str>, token: &DeviceToken) -> Option<Result<(), Unproven>> {
-        let trust = self.trust.get(product).filter(|trust| trust.identity >= from)?;
+    /// Whether a client without a credential or token may check and download.
+    pub(crate) fn is_public(self, product: &str) -> bool {
+        self.admit_request(product, None, &DeviceToken::default()).is_ok()
+    }
+
+    fn guard(self, product: &str) -> IdentityMode {
+        self.trust.get(product).map_or(IdentityMode::Off, |trust| trust.identity)
+    }
+
+    /// Whether the token proves the device's identity. A device's own token is proof too, but one that all devices share is not.
+    fn prove(self, product: &str, device: Option<&str>, token: &DeviceToken) -> Result<(), Unproven> {
+        let no_guards = ProductTrust::default();
+        let trust = self.trust.get(product).map_or(&no_guards, |trust| trust);
         let own_token = || self.catalog.records().get(&self.catalog.products().get(product)?.body.id, device?)?.token_sha256();
         if let Some(certified) = CertifiedDevice::from_authorization(token.expose()) {
-            return Some(certified.check(trust, device));
+            return certified.check(trust, device);
         }
-        Some(match verified::credential(trust, product, device, token.secret(), self.now) {
-            Err(Unproven::Missing) if own_token().is_some_and(|own| token.matches(Some(own), None)) => {
+        match verified::credential(trust, product, device, token.secret(), self.now) {
+            Err(Unproven::Missing)
+                if !token.secret().is_empty() && own_token().is_some_and(|own| token.matches(Some(own), None)) =>
+            {
                 // A token has no time of issue, so only `credential reinstate` ends its revocation.
                 if device.is_some_and(|device| trust.revoked_devices.contains_key(device)) {
                     Err(Unproven::Revoked("device"))
@@ -75,38 +104,66 @@ impl<'a> Rules<'a> {
                 }
             }
             verdict => verdict,
-        })
+        }
     }
 }
 
-/// Admits what `sender` reports in the name of a device. In the mode `observe`, it returns why a stricter mode would not.
+/// A private product serves a client that is unproven for `cause` only if it has the shared token.
+fn admit_to_private(product: &Product, token: &DeviceToken, cause: Unproven) -> Result<(), Unproven> {
+    match cause {
+        _ if token.matches(None, product.gateway_token_sha256.as_deref()) => Ok(()),
+        Unproven::Missing => Err(Unproven::Private),
+        cause => Err(cause),
+    }
+}
+
+/// Admits what `sender` reports in the name of a device.
 ///
 /// # Errors
 /// Why it must not count as evidence.
-pub fn admit(rules: Rules<'_>, product: &str, device: &str, sender: Sender<'_>) -> Result<Option<Unproven>, Discard> {
+pub fn admit(rules: Rules<'_>, product: &str, device: &str, sender: Sender<'_>) -> Result<Admitted, Discard> {
     let Some(product) = rules.catalog.products().get(product).map(|stored| &stored.body) else {
         return match sender {
             Sender::Device(_) => Err(Discard::UnknownDevice),
-            Sender::Operator => Ok(None),
+            Sender::Operator => Ok(Admitted::Operator),
         };
     };
-    let (record, mut unproven) = (rules.catalog.records().get(&product.id, device), None);
-    if let Sender::Device(token) = sender {
-        let proof = rules.prove(IdentityMode::Observe, product.id.as_str(), Some(device), token);
-        let (own, shared) = (record.and_then(DeviceRecord::token_sha256), product.gateway_token_sha256.as_deref());
-        let needs_proof = rules.trust.get(&product.id).is_some_and(|trust| trust.identity >= IdentityMode::Reports);
-        unproven = proof.and_then(Result::err);
-        if proof != Some(Ok(())) && (needs_proof || own.or(shared).is_some() && !token.matches(own, shared)) {
-            return Err(Discard::Unauthenticated(unproven.unwrap_or(Unproven::Missing)));
+    let record = rules.catalog.records().get(&product.id, device);
+    let Sender::Device(token) = sender else { return require_in_service(record).map(|()| Admitted::Operator) };
+    let admitted = match rules.prove(product.id.as_str(), Some(device), token) {
+        Ok(()) => Admitted::Proven,
+        Err(cause) if rules.guard(product.id.as_str()) >= IdentityMode::Reports => return Err(Discard::Unauthenticated(cause)),
+        Err(cause) if product.is_private() => {
+            admit_to_private(product, token, cause).map(|()| Admitted::Unproven(cause)).map_err(Discard::Unauthenticated)?
         }
-        if !is_known(product, record) {
-            return Err(Discard::UnknownDevice);
-        }
+        Err(cause) if lacks_token(product, record, token) => return Err(Discard::Unauthenticated(cause)),
+        Err(cause) => Admitted::Unproven(cause),
+    };
+    require_served(product, record).map(|()| admitted)
+}
+
+/// Predicts [`admit`] without verifying a signature, for the path of a check.
+pub(crate) fn screen(catalog: &Catalog, product: &str, device: &str, token: &DeviceToken) -> Result<(), Discard> {
+    let product = &catalog.products().get(product).ok_or(Discard::UnknownDevice)?.body;
+    let record = catalog.records().get(&product.id, device);
+    if product.is_private() && token.secret().is_empty() || !product.is_private() && lacks_token(product, record, token) {
+        return Err(Discard::Unauthenticated(Unproven::Missing));
     }
-    if record.is_some_and(|record| record.state() == DeviceState::Decommissioned) {
-        return Err(Discard::Decommissioned);
-    }
-    Ok(unproven)
+    require_served(product, record)
+}
+
+/// Whether the device or its product has a token, and the request has neither.
+fn lacks_token(product: &Product, record: Option<&DeviceRecord>, token: &DeviceToken) -> bool {
+    let (own, shared) = (record.and_then(DeviceRecord::token_sha256), product.gateway_token_sha256.as_deref());
+    own.or(shared).is_some() && !token.matches(own, shared)
+}
+
+fn require_served(product: &Product, record: Option<&DeviceRecord>) -> Result<(), Discard> {
+    if is_known(product, record) { require_in_service(record) } else { Err(Discard::UnknownDevice) }
+}
+
+fn require_in_service(record: Option<&DeviceRecord>) -> Result<(), Discard> {
+    if record.is_some_and(|record| record.state() == DeviceState::Decommissioned) { Err(Discard::Decommissioned) } else { Ok(()) }
 }
 
 /// Whether the product accepts a device with this record.

@@ -1,4 +1,4 @@
-//! `GET` and `HEAD /v1/payloads/SHA256[/NAME]`: unauthenticated downloads of hosted files, with range requests.
+//! `GET` and `HEAD /v1/payloads/SHA256[/NAME]`: downloads of hosted files, with range requests.
 //!
 //! Files are content-addressed, so a client can resume at any node. `/pieces` lists the hashes of a file's pieces, with which a
 //! client verifies what it downloads from peers.
@@ -75,8 +75,7 @@ impl Downloads {
         let guard = checks.source().current().ok_or_else(|| checks.not_ready())?;
         let (names, rules) = (self.names(&*guard), Rules::of(&*guard, checks.source().decision_now()));
         let found = names.find(sha256, name, |product| names.admit(rules, product.as_str(), token))?;
-        Ok(found
-            .map(|file| file.public_if(|product| rules.admit_request(product.as_str(), None, &DeviceToken::default()).is_ok())))
+        Ok(found.map(|file| file.public_if(|product| rules.is_public(product.as_str()))))
     }
 
     /// Serves `PRODUCT/FILE` of a TUF repository.
@@ -88,6 +87,10 @@ impl Downloads {
             &product,
             &DeviceToken::from_headers(headers),
         )?;
+        // Without its product, nothing says who may read the names of the targets. A root has only public keys.
+        if !name.ends_with("root.json") && !guard.snapshot().catalog().products().contains_key(product.as_str()) {
+            return Err(Refusal::NotFound);
+        }
         let file = guard.trust().get(product.as_str()).and_then(|trust| trust.repository.as_ref()?.file(&name));
         Ok(respond(StatusCode::OK, JSON, file.ok_or(Refusal::NotFound)?.clone()))
     }

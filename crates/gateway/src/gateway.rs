@@ -70,13 +70,12 @@ impl Default for GatewayOptions {
     }
 }
 
-/// Which routes a gateway serves. Health probes, snapshot info and the OpenAPI document are in every scope.
+/// Which routes a gateway serves. Health probes are in every scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Scope {
-    Everything,
     /// Devices only.
     Devices,
-    /// The dashboard, its data and the metrics only.
+    /// The dashboard, its data, the metrics and the OpenAPI document only.
     Status,
 }
 
@@ -89,9 +88,9 @@ impl Scope {
             | Target::Enrol
             | Target::Metadata
             | Target::Download
-            | Target::Protocol(_) => self != Self::Status,
-            Target::Page(Page::Metrics | Page::Status | Page::Dashboard) => self != Self::Devices,
-            Target::Page(Page::Live | Page::Ready | Page::Snapshot | Page::OpenApi) => true,
+            | Target::Protocol(_) => self == Self::Devices,
+            Target::Page(Page::Metrics | Page::Status | Page::Dashboard | Page::OpenApi) => self == Self::Status,
+            Target::Page(Page::Live | Page::Ready | Page::Snapshot) => true,
         }
     }
 }
@@ -129,7 +128,7 @@ impl Drop for WaitingSlot<'_> {
 }
 
 impl Gateway {
-    /// Creates a gateway. `/metrics` exposes `registry`, in which `metrics` must be registered.
+    /// Creates a gateway for devices. [`Self::for_status`] exposes `registry`, in which `metrics` must be registered.
     #[must_use]
     pub fn new(
         source: impl SnapshotSource,
@@ -150,7 +149,7 @@ impl Gateway {
         let grpc = |bytes_max| DeviceServiceServer::from_arc(Arc::clone(&api)).max_decoding_message_size(bytes_max);
         let (grpc, grpc_events) = (grpc(limits::BODY_BYTES_MAX), grpc(limits::EVENTS_BODY_BYTES_MAX));
         Self {
-            scope: Scope::Everything,
+            scope: Scope::Devices,
             check_service,
             event_service,
             grpc,
@@ -182,11 +181,10 @@ impl Gateway {
         Self { device_verifier: verifier.map(Arc::new), ..self }
     }
 
-    /// Splits into a gateway for devices and one for a separate status listener, with the dashboard and metrics.
+    /// A gateway for the status listener, with the dashboard and metrics.
     #[must_use]
-    pub fn split(self) -> (Self, Self) {
-        let status = self.with_scope(Scope::Status);
-        (Self { scope: Scope::Devices, ..self }, status)
+    pub fn for_status(&self) -> Self {
+        self.with_scope(Scope::Status)
     }
 
     /// A gateway for device requests that edges relay.

@@ -90,7 +90,7 @@ impl HostedFiles {
     /// Admits a download. Its URL names no device, so the holder of a device token is looked up.
     pub(crate) fn admit(&self, rules: Rules<'_>, product: &str, token: &DeviceToken) -> Result<(), Unproven> {
         let verdict = rules.admit_request(product, None, token);
-        if verdict != Err(Unproven::Missing) || token.secret().is_empty() {
+        if !matches!(verdict, Err(Unproven::Missing | Unproven::Private)) || token.secret().is_empty() {
             return verdict;
         }
         let holders = self.token_holders.get_or_init(|| {

@@ -1,4 +1,4 @@
-//! The route table of the device port: Tidegate's own routes, followed by those of other updaters ([`Route`]).
+//! The route table of the device and status ports: Tidegate's own routes, followed by those of other updaters ([`Route`]).
 //!
 //! Every HTTP request is dispatched through it, and a test compares [`endpoints`] with the OpenAPI document.
 
@@ -59,7 +59,7 @@ const NATIVE: &[(Endpoint, Target)] = &[
     (Endpoint::new("GET, HEAD", "/"), Target::Page(Page::Dashboard)),
 ];
 
-/// All HTTP endpoints of the device port.
+/// All HTTP endpoints of the device and status ports.
 pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
     NATIVE.iter().map(|(endpoint, _)| endpoint).chain(Route::ALL.into_iter().flat_map(Route::endpoints))
 }

@@ -14,11 +14,11 @@ use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Reason, Request, Snapshot};
 use tidegate_model::cadence::{CHANGING_ATTRIBUTE, INTERVAL_ATTRIBUTE};
 use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
-use tidegate_model::{Catalog, CohortId, Span, Timestamp, TrustTable, metrics};
+use tidegate_model::{Catalog, CohortId, Span, Timestamp, metrics};
 use tidegate_proto::edge::v1::Sighting;
 use tokio::time::MissedTickBehavior;
 
-use crate::admission::{DeviceToken, Discard, Rules, Sender, admit};
+use crate::admission::{DeviceToken, Discard, screen};
 use crate::limits::{
     SIGHTING_CONFIRMATIONS, SIGHTING_INDEX_TICKS, SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH,
     SIGHTINGS_FLUSH_ATTEMPTS, SIGHTINGS_FLUSH_RETRY_DELAY, SIGHTINGS_FLUSH_TIMEOUT, SIGHTINGS_INTERVAL, UNDATED_SIGHTING_AGE_MAX,
@@ -154,10 +154,9 @@ impl Sightings {
                 (Priority::Low, confirmations.saturating_sub(is_due.into()))
             }
         };
-        // Without guards: the node that records the sighting verifies its credential, off the path of the check.
-        let rules = Rules { catalog, trust: &TrustTable::new(), now: at };
-        let (priority, confirmations) = match admit(rules, request.product, device, Sender::Device(token)) {
-            Ok(_) => (priority, confirmations),
+        // The node that records the sighting verifies its credential, off the path of the check.
+        let (priority, confirmations) = match screen(catalog, request.product, device, token) {
+            Ok(()) => (priority, confirmations),
             // It takes no slot, so its first check after a registration is recorded.
             Err(Discard::UnknownDevice) => return self.count_dropped(DropReason::UnknownDevice, 1),
             // A node decides and counts these. They are repeated soon, because an operator may admit the device.

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Reason, Verdict, named_urls, path_segment};
 use tidegate_eligibility::{Stamp, hardware_of};
 use tidegate_model::updater::Abilities;
-use tidegate_model::{Artifact, Catalog, Cohort, IdentityMode, Timestamp, hardware};
+use tidegate_model::{Artifact, Catalog, Cohort, Timestamp, hardware};
 use tidegate_platform::BootTime;
 
 use crate::admission::{Rules, Unproven};
@@ -45,7 +45,8 @@ impl<'a> SnapshotView<'a> {
         self.admission.get().unwrap_or(Ok(()))
     }
 
-    fn admits(&self, product: &str, device: Option<&str>) -> bool {
+    /// Whether the request may learn anything about this product.
+    pub(crate) fn admits(&self, product: &str, device: Option<&str>) -> bool {
         let verdict = self.rules().admit_request(product, device, &self.origin.device_token());
         self.admission.update(|earlier| Some(earlier.unwrap_or(verdict).or(verdict)));
         verdict.is_ok()
@@ -99,7 +100,7 @@ impl<'a> SnapshotView<'a> {
 
     /// For clients that send no header with a download: puts their token into the URLs, if the product's files need one.
     pub(crate) fn with_token<'o>(&self, product: &str, offer: Offer<'o>) -> Offer<'o> {
-        if self.rules().trust.get(product).is_none_or(|trust| trust.identity < IdentityMode::All) {
+        if self.rules().is_public(product) {
             return offer;
         }
         offer.with_query(&self.origin.base_url(), &format!("device_token={}", path_segment(self.origin.device_token().secret())))

@@ -10,7 +10,7 @@ use crate::support::{Fake, TestResponse, gateway, send, send_with, with_all_prot
 
 /// The document as it is served.
 async fn document() -> Value {
-    send(&gateway(&Fake::new()), Method::GET, "/openapi.json", "").await.json()
+    send(&gateway(&Fake::new()).for_status(), Method::GET, "/openapi.json", "").await.json()
 }
 
 /// The schema itself, where it is a reference.
@@ -190,14 +190,13 @@ async fn every_response_is_documented() {
     let document = document().await;
     let fake = Fake::new();
     let all = gateway(&fake);
-    let (devices, _) = crate::support::unshared(&fake, Default::default()).split();
     for has_snapshot in [true, false] {
         if !has_snapshot {
             fake.set(|script| script.snapshot = None);
         }
         for (path, item) in document["paths"].as_object().unwrap() {
             for method in item.as_object().unwrap().keys() {
-                for gateway in [&*all, &devices, &*with_all_protocols(&fake)] {
+                for gateway in [&*all, &*with_all_protocols(&fake)] {
                     for body in [None, Some("{}")] {
                         assert_listed(&document, path, method, &send_example(gateway, &document, path, method, body).await);
                     }
@@ -246,7 +245,8 @@ async fn send_example(gateway: &Gateway, document: &Value, path: &str, method: &
         text(&content["example"])
     });
     let body = body.map(str::to_owned).or(example).unwrap_or_default();
-    send_with(gateway, method.to_uppercase().parse().unwrap(), &target, &headers, body).await
+    let status = ["/", "/v1/status", "/metrics", "/openapi.json"].contains(&path).then(|| gateway.for_status());
+    send_with(status.as_ref().unwrap_or(gateway), method.to_uppercase().parse().unwrap(), &target, &headers, body).await
 }
 
 /// The path and lowercase method of every documented operation.

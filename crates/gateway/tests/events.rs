@@ -19,7 +19,7 @@ async fn events_are_answered_with_202_and_counted() {
     let response = send(&gateway, Method::POST, "/v1/events", batch(3)).await;
     assert_eq!((response.status.as_u16(), response.json()), (202, json!({"accepted": 2, "duplicates": 1})));
     assert_eq!(response.header("cache-control"), "no-store");
-    let metrics = send(&gateway, Method::GET, "/metrics", "").await;
+    let metrics = send(&gateway.for_status(), Method::GET, "/metrics", "").await;
     let metrics = String::from_utf8(metrics.body.to_vec()).unwrap();
     for line in
         [r#"tidegate_gateway_events_total{outcome="accepted"} 2"#, r#"tidegate_gateway_events_total{outcome="duplicate"} 1"#]

@@ -449,7 +449,7 @@ async fn one_check_too_many_is_shed_before_its_body_is_read() {
     gate.notify_one();
     assert_eq!(first.await.unwrap().json()["reason"], "OFFER_LATEST");
     assert_eq!(post(&gateway, AT_R0).await.status, StatusCode::OK);
-    let metrics = send(&gateway, Method::GET, "/metrics", "").await;
+    let metrics = send(&gateway.for_status(), Method::GET, "/metrics", "").await;
     let text = String::from_utf8(metrics.body.to_vec()).unwrap();
     assert!(text.contains("tidegate_gateway_shed_total 1"), "{text}");
 }

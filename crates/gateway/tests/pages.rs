@@ -66,7 +66,7 @@ async fn the_snapshot_is_described_ready_or_not() {
 #[tokio::test]
 async fn head_returns_the_headers_of_get() {
     let fake = Fake::new();
-    let gateway = gateway(&fake);
+    let gateway = gateway(&fake).for_status();
     for path in ["/", "/livez", "/readyz", "/v1/snapshot", "/openapi.json"] {
         let get = send(&gateway, Method::GET, path, "").await;
         let head = send(&gateway, Method::HEAD, path, "").await;
@@ -83,7 +83,7 @@ async fn metrics_count_checks_by_reason_and_carry_nothing_that_clients_choose() 
         post(&gateway, r#"{"product":"os","device":"dev-secret","release":"os-r1"}"#).await;
     }
     post(&gateway, r#"{"product":"unheard-of"}"#).await;
-    let response = send(&gateway, Method::GET, "/metrics", "").await;
+    let response = send(&gateway.for_status(), Method::GET, "/metrics", "").await;
     assert!(response.header("content-type").starts_with("application/openmetrics-text"));
     let text = String::from_utf8(response.body.to_vec()).unwrap();
     for line in [
@@ -100,7 +100,7 @@ async fn metrics_count_checks_by_reason_and_carry_nothing_that_clients_choose() 
 #[tokio::test]
 async fn the_status_shows_cluster_and_rollouts() {
     let fake = Fake::new();
-    let status = send(&gateway(&fake), Method::GET, "/v1/status", "").await.json();
+    let status = send(&gateway(&fake).for_status(), Method::GET, "/v1/status", "").await.json();
     assert_eq!((&status["node"], &status["ready"], &status["config_version"]), (&json!("2"), &json!(true), &json!(9)));
     assert_eq!((&status["leader"], &status["term"]), (&json!("1"), &json!(3)));
     assert_eq!(status["members"][0]["device_addr"], "127.0.0.1:7401");
@@ -128,7 +128,7 @@ async fn the_status_keeps_held_and_failed_rollouts_beyond_its_limit() {
         _ => {}
     });
     fake.set(|script| script.snapshot = Some(snapshot));
-    let status = send(&gateway(&fake), Method::GET, "/v1/status", "").await.json();
+    let status = send(&gateway(&fake).for_status(), Method::GET, "/v1/status", "").await.json();
     let counts = ["rollouts_left_out", "rollouts_gate_failed", "rollouts_held"].map(|name| status[name].as_u64());
     assert_eq!(counts, [Some(300), Some(1), Some(1)]);
     let rollouts = status["rollouts"].as_array().unwrap();
@@ -140,7 +140,7 @@ async fn the_status_omits_drafts() {
     let fake = Fake::new();
     let specs = [plain("os", [Completed, Draft]), plain("secret", [Draft, Draft])];
     fake.set(|script| script.snapshot = Some(snapshot_of(&specs, 9)));
-    let response = send(&gateway(&fake), Method::GET, "/v1/status", "").await;
+    let response = send(&gateway(&fake).for_status(), Method::GET, "/v1/status", "").await;
     let status = response.json();
     assert_eq!((&status["products"], &status["rollouts_left_out"]), (&json!(["os"]), &json!(0)));
     let releases: Vec<&Value> = status["rollouts"].as_array().unwrap().iter().map(|line| &line["release"]).collect();
@@ -150,9 +150,10 @@ async fn the_status_omits_drafts() {
 }
 
 #[tokio::test]
-async fn the_status_listener_can_be_separate() {
+async fn status_and_metrics_stay_off_the_device_port() {
     let fake = Fake::new();
-    let (devices, status) = unshared(&fake, GatewayOptions::default()).split();
+    let devices = unshared(&fake, GatewayOptions::default());
+    let status = devices.for_status();
     for (path, for_devices, for_status) in [
         ("/", 404, 200),
         ("/v1/status", 404, 200),
@@ -160,7 +161,7 @@ async fn the_status_listener_can_be_separate() {
         ("/livez", 200, 200),
         ("/readyz", 200, 200),
         ("/v1/snapshot", 200, 200),
-        ("/openapi.json", 200, 200),
+        ("/openapi.json", 404, 200),
         ("/v1/check?product=os", 200, 404),
     ] {
         let statuses = [&devices, &status].map(async |gateway| send(gateway, Method::GET, path, "").await.status.as_u16());
@@ -180,7 +181,7 @@ async fn metrics_use_the_requested_format() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     post(&gateway, r#"{"product":"os"}"#).await;
-    let accept = async |value| send_with(&gateway, Method::GET, "/metrics", &[("accept", value)], "").await;
+    let accept = async |value| send_with(&gateway.for_status(), Method::GET, "/metrics", &[("accept", value)], "").await;
     let plain = accept("text/plain").await;
     assert_eq!(plain.header("content-type"), "text/plain; version=0.0.4; charset=utf-8");
     let text = String::from_utf8(plain.body.to_vec()).unwrap();
@@ -194,7 +195,7 @@ async fn metrics_use_the_requested_format() {
 #[tokio::test]
 async fn the_status_is_cached_for_a_second() {
     let fake = Fake::new();
-    let gateway = gateway(&fake);
+    let gateway = gateway(&fake).for_status();
     let first = send(&gateway, Method::GET, "/v1/status", "").await.body;
     fake.set(|script| script.snapshot = None);
     assert_eq!(send(&gateway, Method::GET, "/v1/status", "").await.body, first);
@@ -203,7 +204,7 @@ async fn the_status_is_cached_for_a_second() {
 #[tokio::test]
 async fn the_dashboard_loads_no_external_resources() {
     let fake = Fake::new();
-    let page = send(&gateway(&fake), Method::GET, "/", "").await;
+    let page = send(&gateway(&fake).for_status(), Method::GET, "/", "").await;
     assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
     assert!(page.header("content-security-policy").starts_with("default-src 'none'"));
     let text = String::from_utf8(page.body.to_vec()).unwrap();
@@ -223,7 +224,7 @@ fn keys(value: &Value) -> BTreeSet<String> {
 async fn the_api_document_names_every_field_of_every_answer() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
-    let document = send(&gateway, Method::GET, "/openapi.json", "").await.json();
+    let document = send(&gateway.for_status(), Method::GET, "/openapi.json", "").await.json();
     let response = post(&gateway, r#"{"product":"os","release":"os-r0","explain":true}"#).await.json();
     let optional = ["notes", "deadline", "download"].map(str::to_owned);
     assert_eq!(&keys(&response) | &optional.into(), fields(&document, "CheckAnswer"));
@@ -244,7 +245,7 @@ async fn the_api_document_names_every_field_of_every_answer() {
 async fn the_api_document_names_every_field_of_a_request() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
-    let document = send(&gateway, Method::GET, "/openapi.json", "").await.json();
+    let document = send(&gateway.for_status(), Method::GET, "/openapi.json", "").await.json();
     let request = fields(&document, "CheckRequest");
     let parameters = document["paths"]["/v1/check"]["get"]["parameters"].as_array().unwrap();
     let query: BTreeSet<String> =
@@ -263,7 +264,7 @@ async fn the_api_document_names_every_field_of_a_request() {
 async fn the_api_document_names_every_code() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
-    let document = send(&gateway, Method::GET, "/openapi.json", "").await.json();
+    let document = send(&gateway.for_status(), Method::GET, "/openapi.json", "").await.json();
     let named = |schema: &str, field: &str| -> BTreeSet<String> {
         let codes = document["components"]["schemas"][schema]["properties"][field]["enum"].as_array().unwrap();
         codes.iter().map(|code| code.as_str().unwrap().to_owned()).collect()

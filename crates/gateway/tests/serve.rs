@@ -50,6 +50,7 @@ impl Listener for InMemory {
 
 /// A served gateway.
 struct Running {
+    status: tidegate_gateway::Gateway,
     connections: mpsc::Sender<DuplexStream>,
     shutdown: watch::Sender<bool>,
     served: JoinHandle<io::Result<()>>,
@@ -60,8 +61,9 @@ impl Running {
         let (connections, accepted) = mpsc::channel(16);
         let (shutdown, receiver) = watch::channel(false);
         let gateway = gateway_within(fake, GatewayOptions { connections_max, ..GatewayOptions::default() });
+        let status = gateway.for_status();
         let served = tokio::spawn(serve(Box::new(InMemory(accepted)), gateway, Arc::new(TokioSpawner), receiver));
-        Self { connections, shutdown, served }
+        Self { connections, shutdown, served, status }
     }
 
     async fn connect(&self) -> DuplexStream {
@@ -206,7 +208,8 @@ async fn connections_beyond_the_limit_are_closed_until_a_slot_is_free() {
     round_trip(&mut first, LIVE).await;
     round_trip(&mut second, LIVE).await;
     assert_eq!(rest(&mut running.connect().await).await, "");
-    assert!(round_trip(&mut first, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await.contains("connections_refused_total 1"));
+    let metrics = crate::support::send(&running.status, http::Method::GET, "/metrics", "").await;
+    assert!(String::from_utf8_lossy(&metrics.body).contains("connections_refused_total 1"));
     drop(second);
     let mut text = String::new();
     for _ in 0..100 {

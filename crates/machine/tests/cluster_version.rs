@@ -132,3 +132,28 @@ fn only_the_write_that_decommissions_a_device_is_audited_as_such() {
     assert_eq!(cluster.apply(vec![device(DeviceState::Decommissioned, "a")]).audit.action, "decommission device app/d1");
     assert_eq!(cluster.apply(vec![device(DeviceState::Decommissioned, "b")]).audit.action, "apply device app/d1");
 }
+
+#[test]
+fn a_new_product_is_private_and_an_existing_one_keeps_its_access() {
+    use tidegate_model::Access::{Private, Public, PublicByDefault};
+    let access_after = |cluster: &mut Cluster, id: &str, access| {
+        cluster.apply(vec![Spec::Product(Product { access, ..Product::new(ProductId::new(id).unwrap()) })]).result.unwrap();
+        cluster.state.catalog().products().get(id).unwrap().body.access
+    };
+    let mut cluster = Cluster::of_version(8);
+    assert_eq!(access_after(&mut cluster, "old", None), None);
+    cluster.raise(9);
+    for (id, wanted, expected) in [
+        ("old", None, None),
+        ("old", Some(PublicByDefault), None),
+        ("old", Some(Public), Some(Public)),
+        ("old", None, Some(Public)),
+        ("old", Some(Private), Some(Private)),
+        ("new", None, Some(Private)),
+        ("new", Some(PublicByDefault), Some(Private)),
+        ("trial", Some(PublicByDefault), Some(PublicByDefault)),
+        ("trial", None, Some(PublicByDefault)),
+    ] {
+        assert_eq!(access_after(&mut cluster, id, wanted), expected, "{id} {wanted:?}");
+    }
+}

@@ -210,6 +210,7 @@ mod tests {
                 version_identifies_release,
                 protocols: BTreeSet::new(),
                 gateway_token_sha256: None,
+                access: None,
             };
             let mut out = Vec::new();
             product.encode(&mut out);

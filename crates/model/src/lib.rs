@@ -103,7 +103,7 @@ pub use operation::{Operation, OperationStatus};
 pub use overrides::{Override, OverrideSpec, OverrideTarget};
 pub use policy::{DomainOrder, Domains, OnGateFail, Policy, Stage, Trigger};
 pub use position::{Position, Ppm, Salt};
-pub use product::{Product, Retry};
+pub use product::{Access, Product, Retry};
 pub use proposal::{Proposal, ProposalState};
 pub use protocol::Protocol;
 pub use release::{GraphPlacement, InstallMode, Release, ReleaseSpec, Urgency};

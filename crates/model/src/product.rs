@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::canonical::{Canonical, encode_fields, encode_leading};
+use crate::canonical::{Canonical, encode_fields, encode_leading, encode_variants};
 use crate::ids::{AttestationKind, CohortId, ObjectRef, Principal, ProductId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -44,8 +44,23 @@ pub struct Product {
     pub version_identifies_release: Option<bool>,
     /// Enabled protocols of other updaters.
     pub protocols: BTreeSet<Protocol>,
-    /// SHA-256 of a token shared by all its devices, in lower-case hex. If set, DDI requests need a token.
+    /// SHA-256 of a token shared by all its devices, in lower-case hex. If set, reports need a token.
     pub gateway_token_sha256: Option<String>,
+    /// Who may check, report and download. Absent in a spec: unchanged, or private for a new product. Absent in a stored
+    /// product: not chosen, since it predates the field. Such a product is served like a public one.
+    pub access: Option<Access>,
+}
+
+/// Who may check, report and download.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Only clients with a device credential or a token.
+    Private,
+    /// Anybody.
+    Public,
+    /// Anybody, because of the setting of the node that created the product. In a spec, it applies only to a new product. It
+    /// is not exported, so manifests from a trial cluster open nothing elsewhere.
+    PublicByDefault,
 }
 
 impl Product {
@@ -59,6 +74,12 @@ impl Product {
     #[must_use]
     pub fn check_interval(&self) -> Option<Span> {
         Some(self.poll_interval?.max(if self.protocols.contains(&Protocol::Ddi) { Self::DDI_SLEEP_MIN } else { Span::ZERO }))
+    }
+
+    /// Whether it serves only clients with a device credential or a token.
+    #[must_use]
+    pub fn is_private(&self) -> bool {
+        self.access == Some(Access::Private)
     }
 
     /// A product with the defaults of a manifest.
@@ -80,6 +101,7 @@ impl Product {
             version_identifies_release: None,
             protocols: BTreeSet::new(),
             gateway_token_sha256: None,
+            access: None,
         }
     }
 }
@@ -111,7 +133,8 @@ impl ObjectBody for Product {
     fn wanted(&self) -> Self::Spec {
         // Only false is exported: true is the default for new products, and unset must stay unset.
         let version_identifies_release = self.version_identifies_release.filter(|identifies| !identifies);
-        Self { version_identifies_release, ..self.clone() }
+        let access = self.access.filter(|access| *access != Access::PublicByDefault);
+        Self { version_identifies_release, access, ..self.clone() }
     }
 }
 
@@ -148,16 +171,19 @@ impl Canonical for Product {
         encode_leading! { self => out:
             id, version_scheme, allow_unregistered, default_cohort, max_staleness, required_attestations, poll_interval,
             trusted_keys, client_phased, active_window, retry;
-            flatten_reasons, version_identifies_release, protocols, gateway_token_sha256
+            flatten_reasons, version_identifies_release, protocols, gateway_token_sha256, access
         }
         // A presence bitmap, because trailing optional fields would be ambiguous inside a document.
         let identifies = version_identifies_release.map_or(0, |identifies| 1 + u8::from(identifies));
         let protocols = (!protocols.is_empty()).then_some(protocols);
         let has_token = u8::from(gateway_token_sha256.is_some());
-        (u8::from(*flatten_reasons) | u8::from(protocols.is_some()) << 1 | has_token << 2 | identifies << 4).encode(out);
+        let optional = u8::from(protocols.is_some()) << 1 | has_token << 2 | u8::from(access.is_some()) << 3;
+        (u8::from(*flatten_reasons) | optional | identifies << 4).encode(out);
         protocols.iter().for_each(|protocols| protocols.encode(out));
         gateway_token_sha256.iter().for_each(|token| token.encode(out));
+        access.iter().for_each(|access| access.encode(out));
     }
 }
 
 encode_fields! { Retry { limit, backoff } }
+encode_variants! { Access { 1 Private, 2 Public, 3 PublicByDefault } }

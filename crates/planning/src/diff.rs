@@ -12,7 +12,8 @@ const BOOKKEEPING: [&str; 6] =
 /// Write-only fields: they are never stored, so there is nothing to compare.
 const WRITE_ONLY: [&str; 5] = ["previous", "next", "adopt", "replace", "expected_version"];
 /// Fields that keep their stored value if a manifest omits them.
-const KEPT_IF_OMITTED: [&str; 6] = ["from", "starts_at", "disabled", "version_identifies_release", "security_epoch", "by"];
+const KEPT_IF_OMITTED: [&str; 7] =
+    ["public", "from", "starts_at", "disabled", "version_identifies_release", "security_epoch", "by"];
 
 /// A field that differs. It is `None` where the manifest omits it.
 pub struct Field {

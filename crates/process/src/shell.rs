@@ -45,14 +45,8 @@ impl Supervisor {
 
     /// Serves devices, and the dashboard and metrics on `status` if that listener exists.
     pub fn serve_devices(&self, gateway: Gateway, device: Bound, status: Option<Bound>) {
-        let served = match status {
-            None => vec![("device", device, gateway)],
-            Some(status) => {
-                let (for_devices, for_status) = gateway.split();
-                vec![("device", device, for_devices), ("status", status, for_status)]
-            }
-        };
-        for (name, bound, gateway) in served {
+        let status = status.map(|status| ("status", status, gateway.for_status()));
+        for (name, bound, gateway) in [("device", device, gateway)].into_iter().chain(status) {
             let serving = tidegate_gateway::serve(bound.listener, Arc::new(gateway), Arc::clone(&self.spawner), self.stopping());
             self.serve(name, serving);
         }

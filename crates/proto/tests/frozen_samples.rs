@@ -12,8 +12,8 @@ use proptest::test_runner::TestRunner;
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_model::{
-    CascadeDelete, Cohort, Command, ControllerStep, FleetLimitOverrides, FleetLimitsChange, Gate, Held, HeldCause, Object,
-    Operation, OperationStatus, Principal, Product, ProductId, RequestId, Retention, Rollout, SettingsChange, Span, Spec,
+    Access, CascadeDelete, Cohort, Command, ControllerStep, FleetLimitOverrides, FleetLimitsChange, Gate, Held, HeldCause,
+    Object, Operation, OperationStatus, Principal, Product, ProductId, RequestId, Retention, Rollout, SettingsChange, Span, Spec,
     StepAction, Timestamp,
 };
 use tidegate_proto::device::v1::InstallEvent;
@@ -371,6 +371,24 @@ fn products_that_say_whether_a_version_identifies_a_release_are_read() {
     }
     for product in &read {
         assert_eq!(Product::try_from(wire::Product::from(product)).as_ref(), Ok(product));
+    }
+}
+
+#[test]
+fn the_access_of_products_is_read_and_keeps_its_digest() {
+    let products = [Access::Private, Access::Public, Access::PublicByDefault]
+        .map(|access| Product { access: Some(access), ..Product::new(ProductId::new("os").unwrap()) });
+    let digest = |product: &Product| {
+        let document = tidegate_model::Document { spec: Spec::Product(product.clone()), expected_version: None };
+        Command::Apply(vec![document]).digest().0.to_vec()
+    };
+    let messages = frozen("product-access-v9", || {
+        products.iter().flat_map(|product| [wire::Product::from(product).encode_to_vec(), digest(product)]).collect()
+    });
+    assert_eq!(messages.len(), 2 * products.len());
+    for (product, sample) in products.iter().zip(messages.chunks(2)) {
+        assert_eq!(Product::try_from(wire::Product::decode(&*sample[0]).unwrap()).as_ref(), Ok(product));
+        assert_eq!(sample[1], digest(product));
     }
 }
 

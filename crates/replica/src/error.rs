@@ -175,6 +175,9 @@ pub enum Unauthenticated {
     /// None were sent.
     #[error("a bearer token is required")]
     Missing,
+    /// The port is closed, and the cluster has no token yet.
+    #[error("the cluster has no token yet; create the first on its nodes with `tidegate cluster grant-admin`")]
+    NoTokens,
     /// Not of the form `Bearer TOKEN`.
     #[error("authorization must be `Bearer TOKEN`")]
     Malformed,

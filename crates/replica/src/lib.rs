@@ -17,6 +17,7 @@ pub mod limits;
 mod operation_audit;
 pub mod peer;
 mod peer_requests;
+mod public_default;
 mod published;
 mod read;
 mod readiness;

@@ -37,6 +37,8 @@ pub struct ReplicaConfig {
     pub write_timeout: Duration,
     /// The newest cluster version that this build supports.
     pub supported_version: u32,
+    /// Whether a new product is public unless it says otherwise.
+    pub are_products_public: bool,
     /// Where the node's keys are.
     pub data_dir: std::path::PathBuf,
 }

@@ -163,13 +163,16 @@ impl Replica {
         Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command }
     }
 
-    /// The write with its caller as the author of its approvals and attestations.
+    /// The write with its caller as the author of its approvals and attestations, and with this node's default for products.
     fn authored(&self, mut write: Write) -> Write {
         authorship::bind(
             &mut write.command,
             &tidegate_model::identity::author(&write.principal),
             self.snapshots.peek().state.catalog(),
         );
+        if self.config.are_products_public {
+            crate::public_default::bind(&mut write.command);
+        }
         write
     }
 

@@ -166,6 +166,7 @@ fn replica_config(config: &Config, supported_version: u32) -> ReplicaConfig {
         max_staleness: config.max_staleness,
         read_timeout: config.limits.read_timeout,
         write_timeout: config.limits.write_timeout,
+        are_products_public: config.are_products_public,
         data_dir: config.data_dir.clone(),
         supported_version,
     }

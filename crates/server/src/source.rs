@@ -15,8 +15,7 @@ use tidegate_gateway::{
     PayloadUnavailable, PinnedSnapshot, ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{
-    BundleId, Catalog, DeviceKey, IdentityMode, Outcomes, ProductChange, ProductId, PublicKey, ReleaseId, Timestamp, TrustChange,
-    TrustTable,
+    BundleId, Catalog, DeviceKey, Outcomes, ProductChange, ProductId, PublicKey, ReleaseId, Timestamp, TrustChange, TrustTable,
 };
 use tidegate_pieces::PieceCache;
 use tidegate_platform::freshness::Proof;
@@ -166,13 +165,7 @@ impl SnapshotSource for Source {
         Box::pin(async move {
             let key = self.replica.keys_with_signer().await.ok()?.signing.first()?.public();
             let product = ProductId::new(&product).ok()?;
-            let trust = self.replica.read_linearizable().await.ok()?.state.trust().products.get(&product).cloned();
-            // Observing refuses no device, and lets `trust set` count those that a stricter mode would.
-            let is_off = trust.is_none_or(|trust| trust.identity == IdentityMode::Off);
-            let changes = is_off.then_some(ProductChange::Identity(IdentityMode::Observe));
-            for change in changes.into_iter().chain([ProductChange::AddIssuer(key)]) {
-                self.replica.write_as_node(TrustChange::Product { product: product.clone(), change }).await.ok()?;
-            }
+            self.replica.write_as_node(TrustChange::Product { product, change: ProductChange::AddIssuer(key) }).await.ok()?;
             Some(key)
         })
     }

@@ -58,6 +58,10 @@ pub enum Unproven {
         "no valid device credential or token was sent; put one in the Authorization header, or present an X.509 v3 client certificate from a trusted CA"
     )]
     Missing,
+    #[error(
+        "the product is private, and no valid device credential or token was sent; give the device one, or let anybody in with `tidegate deploy --public`"
+    )]
+    Private,
     #[error("the device credential is truncated or malformed; copy it again")]
     Malformed,
     #[error("the device credential is for another product")]

@@ -65,7 +65,7 @@ async fn report(caller: &mut Caller, device: &mut Device, place: &Place, name: &
 
 /// The value of a metric, unless the fleet state is still loading.
 async fn metric(place: &Place, name: &str) -> Option<u64> {
-    let answer = Device::new(&place.device).get("/metrics", CHECK_TIMEOUT).await.ok()?;
+    let answer = Device::new(&place.status).get("/metrics", CHECK_TIMEOUT).await.ok()?;
     let text = answer.body.as_str().filter(|text| text.lines().all(|line| line != LOADING))?;
     text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }

@@ -58,7 +58,7 @@ async fn assert_held_until_pushed(cluster: &Cluster, edge: &Edge) {
     assert_fails(cluster, &["doctor"], "pump.bin of bundle pump-1.0.0 is missing").await;
     assert!(cluster.run(&["bundle", "list"]).await.contains("FILES_MISSING"));
     let is_counted = || async {
-        let page = cluster.device(0).get("/metrics", TIMEOUT).await.ok()?.body;
+        let page = cluster.monitor(0).get("/metrics", TIMEOUT).await.ok()?.body;
         page.as_str()?.contains("\ntidegate_payload_files_missing 1").then_some(())
     };
     wait::until("the metric counts the file", TIMEOUT, is_counted).await;

@@ -209,7 +209,7 @@ async fn the_timestamp_is_renewed_after_a_day() {
         "$ tidegate trust init --product app --keys keys\n...\n$ curl -sfo first $NODE/v1/tuf/app/timestamp.json # retry",
     )
     .await;
-    run(&cluster, "$ curl -s $NODE/metrics | grep -c ^tidegate_metadata_expires_timestamp_seconds # retry\n3").await;
+    run(&cluster, "$ curl -s $STATUS/metrics | grep -c ^tidegate_metadata_expires_timestamp_seconds # retry\n3").await;
     cluster.nodes[0].set_clock(25 * 3_600_000);
     run(&cluster, "$ curl -sfo second $NODE/v1/tuf/app/timestamp.json && ! cmp -s first second # retry").await;
 }

@@ -112,7 +112,7 @@ impl Site {
         nodes.wait_until_idle().await;
         let node = nodes.follower().await?;
         let status: serde_json::Value =
-            serde_json::from_slice(Sender::new(nodes.address(node)).send(&http1::get("/v1/status", "")).await?)?;
+            serde_json::from_slice(Sender::new(nodes.status_address(node)).send(&http1::get("/v1/status", "")).await?)?;
         let url = status["console_url"].as_str().context("the node has no console")?;
         eprintln!("its console is at {url}");
         Ok(Self { console: Sender::new(url.trim_start_matches("http://").trim_end_matches('/')), nodes, node })

@@ -75,7 +75,13 @@ pub async fn run(nodes: &Nodes, fleet: Fleet, work: Work, deadline: Option<Insta
     let (shared, connections, mut tasks) =
         (Arc::new(Shared { deadline, ..Shared::default() }), per_node * node_count, JoinSet::new());
     for number in 0..connections {
-        let worker = Worker { sender: Sender::new(nodes.address(number % node_count)), fleet, shared: Arc::clone(&shared) };
+        let node = number % node_count;
+        let worker = Worker {
+            sender: Sender::new(nodes.address(node)),
+            status: nodes.status_address(node).to_owned(),
+            fleet,
+            shared: Arc::clone(&shared),
+        };
         tasks.spawn(worker.run(work, connections));
     }
     let mut done = std::pin::pin!(tasks.join_all());
@@ -124,6 +130,8 @@ struct Shared {
 
 struct Worker {
     sender: Sender,
+    /// The status listener of the same node.
+    status: String,
     fleet: Fleet,
     shared: Arc<Shared>,
 }
@@ -150,7 +158,7 @@ impl Worker {
         ticks.iter_mut().for_each(|ticks| ticks.set_missed_tick_behavior(MissedTickBehavior::Delay));
         while let Some((product, wave)) = self.next_wave(CHECK_WAVE_DEVICES) {
             if has_queue_metric {
-                wait_for_sightings(&self.sender.address, QUEUED_BYTES_MAX).await?;
+                wait_for_sightings(&self.status, QUEUED_BYTES_MAX).await?;
             }
             for device in wave {
                 if let Some(ticks) = ticks.as_mut().filter(|_| device.is_multiple_of(CHECKS_PER_TICK.into())) {
@@ -161,7 +169,7 @@ impl Worker {
             }
         }
         // The phase includes the delivery of the last sightings.
-        if has_queue_metric { wait_for_sightings(&self.sender.address, 0).await } else { Ok(()) }
+        if has_queue_metric { wait_for_sightings(&self.status, 0).await } else { Ok(()) }
     }
 
     async fn send_events(&mut self, release: u64) -> anyhow::Result<()> {

@@ -153,14 +153,14 @@ impl Nodes {
         let mut fewest = u64::MAX;
         for node in 0..self.cluster.nodes.len() {
             self.wait_for_events(node, TIMEOUT).await?;
-            let count = async || Metrics::scrape(self.address(node)).await?.get("tidegate_event_log_events");
+            let count = async || Metrics::scrape(self.status_address(node)).await?.get("tidegate_event_log_events");
             fewest = fewest.min(settle(expected, count).await?);
         }
         Ok(fewest)
     }
 
     pub async fn has_queue_metric(&self) -> anyhow::Result<bool> {
-        Ok(Metrics::scrape(self.address(0)).await?.get(QUEUED_BYTES).is_ok())
+        Ok(Metrics::scrape(self.status_address(0)).await?.get(QUEUED_BYTES).is_ok())
     }
 
     /// A node that leads neither the catalog nor the event log.
@@ -168,7 +168,7 @@ impl Nodes {
         let find = async || {
             let mut roles = Vec::new();
             for node in 0..self.cluster.nodes.len() {
-                let metrics = Metrics::scrape(self.address(node)).await?;
+                let metrics = Metrics::scrape(self.status_address(node)).await?;
                 roles.push(metrics.get("tidegate_is_leader")? + metrics.get("tidegate_event_log_is_leader")?);
             }
             ensure!(roles.iter().sum::<u64>() == 2, "the two logs do not have one leader each");
@@ -185,6 +185,11 @@ impl Nodes {
         let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or("failed"));
         Ok(())
+    }
+
+    /// The status listener of a node.
+    pub fn status_address(&self, node: usize) -> &str {
+        &self.cluster.nodes[node].addresses.status
     }
 
     /// The device listener of a node.

@@ -14,7 +14,7 @@ use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, respond, tagged};
 use crate::snapshot_view::SnapshotView;
 
-/// Lets pages of any origin read a response. Evaluation needs no credentials and changes nothing.
+/// Lets pages of any origin read a response. Evaluation needs no cookie and changes nothing.
 pub(super) fn with_cors(mut response: Response<Body>) -> Response<Body> {
     let headers = [
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
@@ -44,6 +44,10 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let of_product = |view: &SnapshotView<'_>, release: &Release| {
         let product = view.catalog().products().get(&release.product);
         product.is_some_and(|product| handler.serves(&product.body, Protocol::Openfeature))
+            && view.admits(
+                release.product.as_str(),
+                subject.to_check(release.product.as_str(), None).ok().and_then(|it| it.device).as_deref(),
+            )
     };
     if let Some(flag) = one {
         let value = handler

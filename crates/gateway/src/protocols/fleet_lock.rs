@@ -38,10 +38,11 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         Ok(client) => client,
         Err(rule) => return Ok(refused(StatusCode::BAD_REQUEST, "invalid_client_params", &rule)),
     };
-    // FleetLock is enabled with Cincinnati, whose clients use it.
+    // FleetLock is enabled with Cincinnati, whose clients use it. A request names no product, so any of those may admit it.
     let is_enabled = handler.with_snapshot(http, |view| {
-        let mut products = view.catalog().products().values();
-        handler.serves_all_protocols || products.any(|product| handler.serves(&product.body, Protocol::Cincinnati))
+        let products = view.catalog().products().values().map(|stored| &stored.body);
+        let mut served = products.filter(|product| handler.serves(product, Protocol::Cincinnati));
+        served.any(|product| view.admits(product.id.as_str(), None)) || handler.serves_all_protocols
     });
     if !is_enabled.await? {
         return Err(Refusal::NotFound);

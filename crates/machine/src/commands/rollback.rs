@@ -37,7 +37,9 @@ pub(super) fn execute(edit: &mut Edit, command: &Rollback) -> Result<(), Cause> 
 /// Rolls back a release whose `gate` has just failed, if that is asked for and possible. Otherwise it stays stopped.
 pub(super) fn after_failed_gate(edit: &mut Edit, release: &Release, gate: Option<&Gate>) -> Result<(), Cause> {
     let settings = edit.trust.rollback_settings(&release.product);
-    let is_authenticated = edit.trust.products.get(&release.product).is_some_and(|trust| trust.identity >= IdentityMode::Reports);
+    let is_authenticated = edit
+        .product(&release.product)
+        .is_some_and(|it| IdentityMode::in_force(&it.body, &edit.trust.products) >= IdentityMode::Reports);
     let is_allowed = |is_automatic, trusts_anonymous| is_automatic && (is_authenticated || trusts_anonymous);
     let is_wanted = is_allowed(settings.is_automatic, settings.trusts_anonymous_reports)
         || gate.is_some_and(|gate| is_allowed(gate.auto_rollback, gate.trust_anonymous_reports));

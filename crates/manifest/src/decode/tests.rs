@@ -488,6 +488,7 @@ fn expected_version_and_defaults() {
                 version_identifies_release: None,
                 protocols: {},
                 gateway_token_sha256: None,
+                access: None,
             },
         )
     "#]]

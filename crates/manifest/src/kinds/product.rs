@@ -1,6 +1,6 @@
 //! Products.
 
-use tidegate_model::{AttestationKind, CohortId, Feature, Product, ProductId, Retry, Scheme, Updater};
+use tidegate_model::{Access, AttestationKind, CohortId, Feature, Product, ProductId, Retry, Scheme, Updater};
 
 use super::Manifest;
 use crate::decode::fields::Fields;
@@ -31,6 +31,7 @@ impl Manifest for Product {
             version_identifies_release: fields.optional("version_identifies_release", flag),
             protocols: Default::default(),
             gateway_token_sha256: fields.optional("gateway_token_sha256", text),
+            access: fields.optional("public", flag).map(|is_public| if is_public { Access::Public } else { Access::Private }),
             id: id?,
         };
         let features = [(Feature::NaturalVersions, scheme == Scheme::Natural), (Feature::Boards, has_boards)];
@@ -46,6 +47,7 @@ impl Manifest for Product {
         let window = (self.active_window != Product::ACTIVE_WINDOW_DEFAULT).then_some(self.active_window);
         map.text("id", &self.id)
             .text("version_scheme", self.scheme().as_str())
+            .optional("public", self.access.map(|access| Value::Bool(access != Access::Private)))
             .flag("per_board", self.has(Feature::Boards))
             .flag("allow_unregistered", self.allow_unregistered)
             .optional_text("default_cohort", self.default_cohort.as_ref())

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::canonical::{self, Canonical, encode_fields, encode_variants};
-use crate::{Artifact, BatchId, Bundle, Digest, ProductId, Timestamp, named_enum};
+use crate::{Artifact, BatchId, Bundle, Digest, Product, ProductId, Timestamp, named_enum};
 
 /// The guards of the products that have ever had one.
 pub type TrustTable = imbl::OrdMap<ProductId, Arc<ProductTrust>>;
@@ -46,6 +46,17 @@ named_enum! {
         Reports = "reports",
         /// To check, download and find peers.
         All = "all",
+    }
+}
+
+impl IdentityMode {
+    /// What the devices of a product must prove their own identity for. A private product admits no others, unless they share a token.
+    #[must_use]
+    pub fn in_force(product: &Product, guards: &TrustTable) -> Self {
+        if product.is_private() && product.gateway_token_sha256.is_none() {
+            return Self::All;
+        }
+        guards.get(&product.id).map_or(Self::Off, |trust| trust.identity)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_model::{
-    IdentityMode, LoginRule, Product, ProductId, ProductTrust, Protocol, PublicKey, Repository, Timestamp, TrustTable, abridged,
+    IdentityMode, LoginRule, Product, ProductId, ProductTrust, PublicKey, Repository, Timestamp, TrustTable, abridged,
 };
 use tidegate_proto::admin::v1::{GetTrustResponse, TokenInfo};
 use tidegate_proto::types::v1::Role;
@@ -19,7 +19,7 @@ pub fn of_trust(
     (products, tokens): (&[Product], &[TokenInfo]),
     now: Timestamp,
 ) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = Vec::from_iter(of_access(products, table));
     let mut warn = |about, found, advice, names: Vec<&str>| findings.extend(naming(&names, about, found, advice));
     let with =
         |is_it: fn(&ProductTrust) -> bool| table.iter().filter(|(_, trust)| is_it(trust)).map(|(id, _)| id.as_str()).collect();
@@ -29,11 +29,12 @@ pub fn of_trust(
         "tidegate trust init --product P --keys DIR",
         with(|trust| trust.repository.is_none()),
     );
+    let unproven = products.iter().filter(|it| it.access.is_some() && IdentityMode::in_force(it, table) < IdentityMode::Reports);
     warn(
         "device identity",
         "not required, so invented devices can pass or fail a gate",
         "once devices have credentials: tidegate trust set --product P --device-identity reports",
-        with(|trust| trust.identity < IdentityMode::Reports),
+        unproven.map(|product| product.id.as_str()).collect(),
     );
     warn(
         "review",
@@ -46,16 +47,6 @@ pub fn of_trust(
         "gates pass only by `rollout advance`, because devices are unproven",
         "tidegate trust set --product P --device-identity reports",
         with(|trust| trust.review && trust.identity < IdentityMode::Reports),
-    );
-    let anonymous = products.iter().filter(|product| {
-        product.protocols.contains(&Protocol::Cincinnati)
-            && table.get(&product.id).is_some_and(|trust| trust.identity > IdentityMode::Off)
-    });
-    warn(
-        "device identity",
-        "Zincati sends no credential, and FleetLock stays anonymous",
-        "restrict the device port by network",
-        anonymous.map(|product| product.id.as_str()).collect(),
     );
     let is_node = |key: &PublicKey| response.node_keys.values().any(|own| own[..] == key.0);
     let stuck = table
@@ -79,6 +70,15 @@ pub fn of_trust(
         findings.push(Finding::ok("trust", "signing, device identity and review are on for all products"));
     }
     findings
+}
+
+/// A problem if products are open only because they predate the choice. Requiring device identity is a choice too.
+fn of_access(products: &[Product], table: &TrustTable) -> Option<Finding> {
+    let open = products.iter().filter(|it| it.access.is_none() && IdentityMode::in_force(it, table) < IdentityMode::Reports);
+    let names = Vec::from_iter(open.map(|product| product.id.as_str()));
+    let found = format!("not chosen, so anybody can download the builds of: {}", abridged(names.iter(), NAMES_MAX));
+    let advice = "set `public: true` in the product's manifest, or `public: false` once its devices have credentials";
+    (!names.is_empty()).then(|| Finding::problem("access", found, advice))
 }
 
 /// What [`of_review_quorum`] finds, if review is on.
@@ -132,4 +132,32 @@ fn of_repository(product: &ProductId, repository: &Repository, response: &GetTru
         let found = format!("the root of {product} lacks the nodes' current key, so its timestamps depend on an earlier one");
         Finding::warning("signing", found, format!("tidegate trust rotate --product {product} --keys DIR"))
     })
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use tidegate_model::Access;
+
+    use super::*;
+    use crate::diagnosis::Severity;
+
+    #[test]
+    fn an_open_product_is_a_problem_until_somebody_chooses() {
+        let id = ProductId::new("os").unwrap();
+        for (access, identity, is_problem) in [
+            (None, IdentityMode::Off, true),
+            (None, IdentityMode::Observe, true),
+            (None, IdentityMode::Reports, false),
+            (None, IdentityMode::All, false),
+            (Some(Access::Private), IdentityMode::Off, false),
+            (Some(Access::Public), IdentityMode::Off, false),
+            (Some(Access::PublicByDefault), IdentityMode::Off, false),
+        ] {
+            let table = TrustTable::unit(id.clone(), ProductTrust { identity, ..ProductTrust::default() }.into());
+            let products = [Product { access, ..Product::new(id.clone()) }];
+            let findings = of_trust(&GetTrustResponse::default(), &table, (&products, &[]), Timestamp::from_secs(0));
+            assert_eq!(findings.iter().any(|it| it.severity == Severity::Problem), is_problem, "{access:?} {identity:?}");
+        }
+    }
 }

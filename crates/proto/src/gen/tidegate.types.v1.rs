@@ -745,6 +745,9 @@ pub struct Product {
     /// SHA-256 of a token shared by all its devices, in lower-case hex.
     #[prost(string, optional, tag = "15")]
     pub gateway_token_sha256: ::core::option::Option<::prost::alloc::string::String>,
+    /// Absent in a write: unchanged, or private for a new product. Absent in a stored product: not chosen, and served like a public one.
+    #[prost(enumeration = "Access", optional, tag = "20")]
+    pub access: ::core::option::Option<i32>,
 }
 /// Backoff after repeated failures of one release on a device.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -885,6 +888,42 @@ impl VersionScheme {
             "VERSION_SCHEME_SEMVER" => Some(Self::Semver),
             "VERSION_SCHEME_DOTTED" => Some(Self::Dotted),
             "VERSION_SCHEME_INTEGER" => Some(Self::Integer),
+            _ => None,
+        }
+    }
+}
+/// Who may check, report and download.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Access {
+    Unspecified = 0,
+    /// Only clients with a device credential or a token.
+    Private = 1,
+    /// Anybody.
+    Public = 2,
+    /// Anybody, because of the node setting `products.public`. In a write, it applies only to a new product.
+    PublicByDefault = 3,
+}
+impl Access {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ACCESS_UNSPECIFIED",
+            Self::Private => "ACCESS_PRIVATE",
+            Self::Public => "ACCESS_PUBLIC",
+            Self::PublicByDefault => "ACCESS_PUBLIC_BY_DEFAULT",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ACCESS_UNSPECIFIED" => Some(Self::Unspecified),
+            "ACCESS_PRIVATE" => Some(Self::Private),
+            "ACCESS_PUBLIC" => Some(Self::Public),
+            "ACCESS_PUBLIC_BY_DEFAULT" => Some(Self::PublicByDefault),
             _ => None,
         }
     }

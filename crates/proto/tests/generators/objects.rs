@@ -34,8 +34,9 @@ pub fn product() -> BoxedStrategy<Product> {
     let first = (product_id(), scheme, any::<bool>(), maybe(cohort_id()), maybe(span()), set(attestation_kind()));
     let protocols = maybe(proptest::sample::select(Protocol::ALL.to_vec())).prop_map(|one| one.into_iter().collect());
     let second = (maybe(span()), set(words()), any::<bool>(), span(), retry, any::<bool>(), maybe(any::<bool>()), protocols);
-    (first, second, maybe(words()))
-        .prop_map(|(first, second, gateway_token_sha256)| Product {
+    let access = maybe(proptest::sample::select(vec![Access::Private, Access::Public, Access::PublicByDefault]));
+    (first, second, maybe(words()), access)
+        .prop_map(|(first, second, gateway_token_sha256, access)| Product {
             id: first.0,
             version_scheme: first.1,
             allow_unregistered: first.2,
@@ -51,6 +52,7 @@ pub fn product() -> BoxedStrategy<Product> {
             version_identifies_release: second.6,
             protocols: second.7,
             gateway_token_sha256,
+            access,
         })
         .boxed()
 }

@@ -69,7 +69,7 @@ pub const SETTINGS: &[Setting] = &[
         "listen.status",
         Kind::Text,
         None,
-        "separate listen address for the status page and metrics; default: served on listen.device",
+        "listen address for the status page and metrics, which need no token; default: neither is served",
     ),
     setting("listen.console", Kind::Text, None, "listen address for the web console; default: no console"),
     setting(
@@ -152,6 +152,12 @@ pub const SETTINGS: &[Setting] = &[
         None,
         "base URL of links for devices, e.g. https://updates.example/ota; default: from the Host and X-Forwarded-* headers",
     ),
+    setting(
+        "products.public",
+        Kind::Switch,
+        Some("false"),
+        "make new products public unless they say otherwise, as `tidegate dev` does; the same on every node",
+    ),
     setting("protocols.all", Kind::Switch, Some("false"), "enable all updater protocols for products without `protocols`"),
     setting(
         "protocols.cup_keys",
@@ -163,7 +169,7 @@ pub const SETTINGS: &[Setting] = &[
         "auth.required",
         Kind::Switch,
         Some("false"),
-        "refuse all admin requests until the first token exists, which `cluster grant-admin` creates",
+        "refuse admin requests until `cluster grant-admin` has created a token, also on loopback; set it behind a proxy",
     ),
     setting(
         "auth.providers",

@@ -22,6 +22,14 @@ fn refused(file: &str, message: &str) {
 }
 
 #[test]
+fn an_admin_port_that_is_not_on_loopback_is_never_open() {
+    let is_closed = |more: &str| load(&format!("{MINIMAL}insecure = true\n{more}\n"), &[], &[]).unwrap().is_auth_required;
+    assert!(!is_closed("") && is_closed("auth.required = true"));
+    assert!(is_closed("listen.admin = \"192.0.2.1:7500\"\nauth.required = false"));
+    assert!(is_closed("listen.admin = \"[::]:7500\"\nadvertise.admin = \"localhost:7500\""));
+}
+
+#[test]
 fn only_node_id_and_data_dir_are_required() {
     let config = load(MINIMAL, &[], &[]).unwrap();
     assert_eq!(config.listen.device.to_string(), "127.0.0.1:7401");

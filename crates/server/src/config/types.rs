@@ -59,6 +59,8 @@ pub struct Config {
     pub is_auth_required: bool,
     /// Whether products without `protocols` are served over all updater protocols.
     pub all_protocols: bool,
+    /// Whether a new product is public unless it says otherwise.
+    pub are_products_public: bool,
     /// The base URL of links for devices.
     pub public_url: Option<tidegate_gateway::PublicUrl>,
     /// Directory of the keys that sign Omaha responses.
@@ -185,6 +187,7 @@ impl Config {
             ("tls.device.client_ca", self.tls.device.as_ref().is_some_and(|files| files.ca.is_some())),
             ("tls.device.proxy_ca", self.tls.device_proxy_ca.is_some()),
             ("payloads.bucket", self.payload_bucket.is_some()),
+            ("products.public", self.are_products_public),
             ("protocols.public_url", self.public_url.is_some()),
             ("protocols.cup_keys", self.cup_keys.is_some()),
             ("auth.providers", self.providers_file.is_some()),

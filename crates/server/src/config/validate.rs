@@ -99,6 +99,7 @@ impl Validator<'_> {
         let insecure = self.require("insecure", value::switch);
         let public_url = self.get("protocols.public_url", |raw| value::text(raw)?.parse());
         let all_protocols = self.require("protocols.all", value::switch);
+        let are_products_public = self.require("products.public", value::switch);
         let console_url = self.get("console.url", |raw| value::text(raw)?.parse());
         let is_console_anonymous = self.require("console.anonymous", value::switch);
         let is_auth_required = self.require("auth.required", value::switch);
@@ -139,10 +140,11 @@ impl Validator<'_> {
             payload_cache_bytes: payload_cache_bytes?,
             payload_gc_grace: payload_gc_grace?,
             providers_file: self.path("auth.providers"),
-            is_auth_required: is_auth_required?,
+            is_auth_required: is_auth_required? || !listen?.admin.ip().is_loopback(),
             prometheus_file: self.path("prometheus.file"),
             webhooks_file: self.path("webhooks.file"),
             all_protocols: all_protocols?,
+            are_products_public: are_products_public?,
             public_url,
             cup_keys: self.path("protocols.cup_keys"),
             limits: limits?,

@@ -34,6 +34,7 @@ pub fn config(node: u64, dir: &Path, peer_port: u16, more: &[(&str, &str)]) -> C
         ("listen.device", "127.0.0.1:0"),
         ("listen.admin", "127.0.0.1:0"),
         ("listen.peer", &peer),
+        ("products.public", "true"),
         ("limits.drain", "2s"),
     ];
     for (key, value) in own.iter().chain(more) {

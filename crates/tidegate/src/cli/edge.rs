@@ -40,7 +40,7 @@ pub struct Edge {
     /// Listen address for downstream edges
     #[arg(long, env = "TIDEGATE_EDGE_LISTEN_ADMIN", default_value = "127.0.0.1:7500", value_name = "ADDRESS:PORT")]
     pub listen_admin: SocketAddr,
-    /// Separate listen address for the status page, status and metrics; defaults to the device listener
+    /// Listen address for the status page and metrics, which need no token; without it, neither is served
     #[arg(long, env = "TIDEGATE_EDGE_LISTEN_STATUS", value_name = "ADDRESS:PORT")]
     pub listen_status: Option<SocketAddr>,
     /// PEM certificate chain of the device listener

@@ -116,4 +116,7 @@ pub struct GrantAdmin {
     /// Configuration file of this node
     #[arg(long, env = "TIDEGATE_CONFIG", default_value = "/etc/tidegate/node.toml", value_name = "FILE")]
     pub config: PathBuf,
+    /// Data directory of this node, if it has no configuration file, as in a container
+    #[arg(long, env = "TIDEGATE_NODE_DATA_DIR", value_name = "DIR")]
+    pub node_data_dir: Option<PathBuf>,
 }

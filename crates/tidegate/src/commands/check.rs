@@ -59,7 +59,7 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         && let Some(at) = lookup::revoked_devices(client, &product).await.get(key)
     {
         note(format!(
-            "warning: {key} was revoked at {at}; with device identity `all`, only a newer credential gets this response"
+            "warning: {key} was revoked at {at}; unless the product is public, only a newer credential gets this response"
         ));
     }
     Ok(())

@@ -208,11 +208,9 @@ async fn revoke(client: &Client, product: &ProductId, change: ProductChange) -> 
     {
         note(format!("warning: product {product} is at or near its limit of {REVOCATIONS_MAX} revocations"));
     }
-    if before.identity < IdentityMode::All && JoinRole::of_product(product.as_str()).is_none() {
-        note(format!(
-            "warning: device identity of {product} is {}, so revoked devices still get updates",
-            before.identity.as_str()
-        ));
+    let stored = lookup::find::<Product>(client, &ObjectRef::Product(product.clone())).await?;
+    if before.identity < IdentityMode::All && stored.is_some_and(|stored| !stored.body.is_private()) {
+        note(format!("warning: product {product} is public, so revoked devices still get updates"));
     }
     Ok(())
 }

@@ -91,6 +91,7 @@ async fn ready(arguments: &Dev, ports: Ports, nodes: &mut [Node], agents: &mut O
         *agents = Some(agents::start(&client, arguments.agents, &arguments.data_dir, ports, arguments.nodes).await?);
         agents::until_known(&client, arguments.agents).await?;
     }
+    println!("metrics    http://{}/metrics", ports.status(1));
     println!("console    http://{}/", ports.console(1));
     println!("ready");
     let endpoint = if arguments.port_offset > 0 { format!(" --endpoint http://{}", ports.admin(1)) } else { String::new() };

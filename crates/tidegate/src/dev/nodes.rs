@@ -108,12 +108,13 @@ fn write_config(path: &Path, home: &Path, id: u16, count: u16, ports: Ports) -> 
     let text = format!(
         "# Written by `tidegate dev`.\nnode.id = {id}\nnode.data_dir = {data:?}\ncluster.name = \"dev\"\n\
          cluster.bootstrap = [{peers}]\nlisten.device = \"{device}\"\nlisten.admin = \"{admin}\"\nlisten.peer = \"{peer}\"\n\
-         listen.console = \"{console}\"\nconsole.anonymous = true\nprotocols.all = true\n",
+         listen.status = \"{status}\"\nlisten.console = \"{console}\"\nconsole.anonymous = true\nproducts.public = true\nprotocols.all = true\n",
         data = home.join("data"),
         peers = peers.join(", "),
         device = ports.device(id),
         admin = ports.admin(id),
         peer = ports.peer(id),
+        status = ports.status(id),
         console = ports.console(id),
     );
     fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))

@@ -41,6 +41,11 @@ impl Ports {
         format!("127.0.0.1:{}", 7_700 + self.offset + n)
     }
 
+    /// Where node `n` serves its status page and metrics.
+    pub fn status(self, n: u16) -> String {
+        format!("127.0.0.1:{}", 7_800 + self.offset + n)
+    }
+
     /// Fails if any port is in use, listing the conflicts and suggesting a free offset.
     pub fn ensure_free(self, nodes: u16) -> Outcome {
         let taken = self.taken(nodes).map_err(anyhow::Error::new)?;
@@ -59,7 +64,7 @@ impl Ports {
 
     /// The addresses that are already in use.
     fn taken(self, nodes: u16) -> std::io::Result<Vec<String>> {
-        let addresses = (1..=nodes).flat_map(|n| [self.device(n), self.admin(n), self.peer(n), self.console(n)]);
+        let addresses = (1..=nodes).flat_map(|n| [self.device(n), self.admin(n), self.peer(n), self.console(n), self.status(n)]);
         let mut taken = Vec::new();
         for address in addresses {
             match TcpListener::bind(&address) {

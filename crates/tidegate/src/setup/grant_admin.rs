@@ -20,9 +20,9 @@ const WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Writes this node's request, and waits briefly to see whether it completes a majority.
-pub async fn grant_admin(GrantAdmin { name, secret_file, sha256, config }: &GrantAdmin) -> Outcome {
+pub async fn grant_admin(GrantAdmin { name, secret_file, sha256, config, node_data_dir }: &GrantAdmin) -> Outcome {
     check_name(name)?;
-    let dir = node::load(config)?.data_dir;
+    let dir = node_data_dir.clone().map_or_else(|| node::load(config).map(|config| config.data_dir), Ok)?;
     if !dir.join("identity").exists() {
         return Err(anyhow::anyhow!("cannot read a node's data in {}; run this as root on a running node", dir.display()).into());
     }

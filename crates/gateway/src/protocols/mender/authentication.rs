@@ -65,5 +65,5 @@ fn product<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, name: 
 fn has_own_proof(view: &SnapshotView<'_>, product: &Product, key: &DeviceKey) -> bool {
     let has_token = view.catalog().records().get(&product.id, key.as_str()).is_some_and(|record| record.token_sha256().is_some());
     has_token && product.gateway_token_sha256.is_none()
-        || view.rules().trust.get(&product.id).is_some_and(|trust| trust.identity >= IdentityMode::Reports)
+        || IdentityMode::in_force(product, view.rules().trust) >= IdentityMode::Reports
 }

@@ -7,12 +7,12 @@ use proptest::option;
 use proptest::prelude::*;
 use tidegate_eligibility::spelling::{attribute_name, composed};
 use tidegate_model::{
-    Artifact, AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, DefaultPolicy, Device,
-    DeviceKey, DeviceState, Digests, Document, DomainOrder, Domains, DottedVersion, Exclusion, ExclusionId, ExclusionScope,
-    Exposure, Framework, Gate, HoldId, HoldKind, HoldScope, HoldSpec, InstallMode, OnGateFail, OverrideId, OverrideSpec,
-    OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Protocol, Provides, Ramp, RampStep, ReleaseId, ReleaseSpec,
-    Requirement, Retry, Salt, Selector, Signature, Span, Spec, Stage, Timestamp, Trigger, Urgency, VersionScheme, VersionText,
-    Window,
+    Access, Artifact, AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, DefaultPolicy,
+    Device, DeviceKey, DeviceState, Digests, Document, DomainOrder, Domains, DottedVersion, Exclusion, ExclusionId,
+    ExclusionScope, Exposure, Framework, Gate, HoldId, HoldKind, HoldScope, HoldSpec, InstallMode, OnGateFail, OverrideId,
+    OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Protocol, Provides, Ramp, RampStep, ReleaseId,
+    ReleaseSpec, Requirement, Retry, Salt, Selector, Signature, Span, Spec, Stage, Timestamp, Trigger, Urgency, VersionScheme,
+    VersionText, Window,
 };
 
 /// Any valid document.
@@ -142,7 +142,8 @@ fn products() -> impl Strategy<Value = Product> {
     let retry = (1..100_u32, spans()).prop_map(|(limit, backoff)| Retry { limit, backoff });
     let first = (id(ProductId::new), scheme, any::<bool>(), option::of(id(CohortId::new)), option::of(spans()));
     let second = (btree_set(id(AttestationKind::new), 0..3), option::of(spans()), tags(), any::<bool>(), spans());
-    let last = (any::<bool>(), option::of(any::<bool>()), option::of(prop::sample::select(Protocol::ALL.to_vec())));
+    let access = option::of(prop::sample::select(vec![Access::Private, Access::Public]));
+    let last = (any::<bool>(), option::of(any::<bool>()), option::of(prop::sample::select(Protocol::ALL.to_vec())), access);
     (first, second, option::of(retry), last, token()).prop_map(|(first, second, retry, last, gateway_token_sha256)| Product {
         id: first.0,
         version_scheme: first.1,
@@ -159,6 +160,7 @@ fn products() -> impl Strategy<Value = Product> {
         version_identifies_release: last.1,
         protocols: last.2.into_iter().collect(),
         gateway_token_sha256,
+        access: last.3,
     })
 }
 

@@ -8,6 +8,7 @@ use crate::error::{Malformed, Problem};
 
 enumeration! {
     VersionScheme { SemVer = Semver, Dotted = Dotted, Integer = Integer } unspecified Err(Problem::Missing);
+    Access { Private = Private, Public = Public, PublicByDefault = PublicByDefault } unspecified Err(Problem::Missing);
 }
 
 message! {
@@ -15,7 +16,7 @@ message! {
         id, version_scheme, allow_unregistered, default_cohort, max_staleness as max_staleness_ms, required_attestations,
         poll_interval as poll_interval_ms, trusted_keys, client_phased,
         active_window as active_window_ms = Ok(Product::ACTIVE_WINDOW_DEFAULT), retry, flatten_reasons,
-        version_identifies_release, protocols, gateway_token_sha256,
+        version_identifies_release, protocols, gateway_token_sha256, access,
     }
     Retry { limit, backoff as backoff_ms }
 }

@@ -63,10 +63,6 @@ pub async fn import(client: &Client, output: Output, arguments: &ImportFiles, op
     }
     let records = devices::changed_records(client, &target, found.devices).await?;
     product::enable(&mut wanted, &target, options.updater.protocol()).iter().for_each(note);
-    if options.updater == Updater::Hawkbit && wanted.allow_unregistered && wanted.gateway_token_sha256.is_none() {
-        let advice = "set `allow_unregistered: false` or `gateway_token_sha256` to prevent that";
-        note(format!("warning: product {} admits unregistered devices, which need no token; {advice}", wanted.id));
-    }
     let containers: Vec<_> =
         product::document(wanted, stored.as_deref()).into_iter().chain(new_cohorts(&catalog, &target, &releases)).collect();
     let first = (!containers.is_empty()).then(|| vec![Command::Apply(containers)]);

@@ -3,7 +3,7 @@
 use tidegate_client::Client;
 use tidegate_client::admin::v1::GetTrustResponse;
 use tidegate_manifest::print::Value;
-use tidegate_model::{ProductId, ProductTrust, PublicKey, Timestamp, TrustTable};
+use tidegate_model::{Access, ObjectKind, Product, ProductId, ProductTrust, PublicKey, Timestamp, TrustTable};
 use tidegate_tuf::{Root, Targets};
 
 use crate::cli::Output;
@@ -18,10 +18,18 @@ pub async fn status(client: &Client, output: Output, product: Option<&str>) -> O
     let product = flags::optional("--product", product, ProductId::new)?;
     let response = client.trust(product.as_ref(), product.is_some()).await?;
     let (table, switch) = (table(&response)?, |is_on| if is_on { "on" } else { "off" });
+    let products: Vec<Product> = crate::lookup::list(client, ObjectKind::Product, None).await?;
+    let access = |id: &ProductId| match products.iter().find(|product| product.id == *id).map(|product| product.access) {
+        None => "-",
+        Some(None) => "not chosen",
+        Some(Some(Access::Private)) => "private",
+        Some(Some(Access::Public | Access::PublicByDefault)) => "public",
+    };
     let rows = table.iter().map(|(id, trust)| {
         let expiries = trust.repository.iter().flat_map(|repository| repository.expiries());
         map([
             ("product", text(id.as_str())),
+            ("access", text(access(id))),
             ("signing", text(switch(trust.repository.is_some()))),
             ("device_identity", text(trust.identity.as_str())),
             ("review", text(switch(trust.review))),
@@ -39,7 +47,7 @@ pub async fn status(client: &Client, output: Output, product: Option<&str>) -> O
     let revoked = table.values().filter(|_| product.is_some()).flat_map(|trust| &trust.revoked_devices);
     let revoked: Vec<_> = revoked.map(|(key, at)| format!("revoked device {key} at {}", second(*at))).collect();
     if output == Output::Table {
-        print(output, &rows, &columns("product, signing, device_identity, review"));
+        print(output, &rows, &columns("product, access, signing, device_identity, review"));
         details.iter().chain(revoked.iter().take(REVOKED_SHOWN_MAX)).for_each(print_line);
         if revoked.len() > REVOKED_SHOWN_MAX {
             print_line(format!("{} devices are revoked; -o json lists all", revoked.len()));

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Feature, Object, ObjectBody as _, ObjectKind, ObjectRef, Product, ReleaseSpec, Scheme, VersionScheme};
+use tidegate_model::{
+    Access, Feature, IdentityMode, Object, ObjectBody as _, ObjectKind, ObjectRef, Product, ReleaseSpec, Scheme, VersionScheme,
+};
 
 use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 use crate::outcome::WarningCode;
-use crate::settings::{IDENTIFYING_VERSIONS, OS_IMAGES};
+use crate::settings::{IDENTIFYING_VERSIONS, OS_IMAGES, SAFE_DEFAULTS};
 
 impl Rules for Product {
     fn complete(&self, edit: &Edit, stored: Option<&Self>) -> Self {
@@ -18,6 +20,10 @@ impl Rules for Product {
             product.set(Feature::NaturalVersions, has(Feature::NaturalVersions) && self.version_scheme == VersionScheme::SemVer);
             product.set(Feature::Boards, has(Feature::Boards));
         }
+        product.access = match stored {
+            Some(stored) => self.access.filter(|access| *access != Access::PublicByDefault).or(stored.access),
+            None => self.access.or((edit.settings.cluster_version >= SAFE_DEFAULTS).then_some(Access::Private)),
+        };
         let stored = stored.map(|stored| stored.version_identifies_release);
         // New products default to true once the cluster version supports the field.
         let left_out = || stored.unwrap_or_else(|| (edit.settings.cluster_version >= IDENTIFYING_VERSIONS).then_some(true));
@@ -31,6 +37,10 @@ impl Rules for Product {
     }
 
     fn check_change(&self, edit: &Edit, before: &Self, after: &Self) -> Result<(), ImmutableField> {
+        let is_guarded = || edit.trust.products.get(&self.id).is_some_and(|trust| trust.identity == IdentityMode::All);
+        if after.access == Some(Access::Public) && before.access != after.access && is_guarded() {
+            return Err(("public", "cannot be set while device identity is `all`: lower that with `tidegate trust set`"));
+        }
         let has_versions = |user: &ObjectRef| matches!(user.kind(), ObjectKind::Bundle | ObjectKind::Release);
         if before.scheme() == after.scheme() || !edit.index().users(&self.reference()).any(has_versions) {
             Ok(())

@@ -24,7 +24,8 @@ for claim in spec["volumeClaimTemplates"]:
 
 substitutes = {mount["mountPath"] + "/": os.path.abspath(volumes[mount["name"]]) + "/" for mount in container["volumeMounts"]}
 substitutes |= {"/usr/bin/tidegate": os.environ["TIDEGATE_BIN"], "0.0.0.0": address}
-env = {"PATH": os.environ["PATH"]}
+# The stand-in for 0.0.0.0 is a loopback address, where the admin port would be open.
+env = {"PATH": os.environ["PATH"], "TIDEGATE_AUTH_REQUIRED": "true"}
 
 
 def expand(text):

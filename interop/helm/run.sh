@@ -16,10 +16,17 @@ update_dns() { for n in 0 1 2; do echo "${address[n]} fleet-$n.$domain"; done > 
 start_pod() { spawn "pod-$1" python3 "$suite/pod.py" rendered.yaml "fleet-$1" "${address[$1]}"; }
 in_pod() { python3 "$suite/pod.py" rendered.yaml "fleet-$1" "${address[$1]}" /usr/bin/tidegate "${@:2}"; }
 tg() { cat ops.token | in_pod 1 --token-file /dev/stdin "$@"; }
-get() { curl -sSf -m 5 --cacert ca.pem "$scheme://fleet-$1.$domain:$2" "${@:3}"; }
+get() { curl -sSf -m 5 --cacert ca.pem "https://fleet-$1.$domain:$2" "${@:3}"; }
 wait_until_ready() { for n in 0 1 2; do wait_for "pod $n is ready" get $n 7400/readyz; done; }
 node_id() { cat "claims/data-fleet-$1/node.id"; }
 serves_file() { get "$1" "7400/v1/payloads/$(sha256sum < image.bin | cut -d ' ' -f 1)" | cmp - image.bin; }
+
+grant_token() {
+  local hash
+  hash=$(tidegate cluster token secret ops.token)
+  for n in 0 1; do quietly in_pod $n cluster grant-admin ops --sha256 "$hash"; done
+  wait_for "the token works" tg cluster status
+}
 
 # deploy VERSION: needs the catalog's Raft group and file transfer; the install events need the event log's group.
 deploy() {
@@ -41,22 +48,25 @@ cp ca.pem secrets/fleet-tls/ca.crt
 address=(127.0.0.11 127.0.0.12 127.0.0.13)
 update_dns
 
-expect "helm lint passes" ' 0 chart\(s\) failed' helm lint --strict "$chart"
-render --set configSecret=files
+expect "helm lint passes" ' 0 chart\(s\) failed' helm lint --strict "$chart" --set tlsSecret=fleet-tls
+if render 2> /dev/null; then fail "the chart renders without TLS"; fi
+render --set tlsSecret=fleet-tls --set configSecret=files
 expect "configSecret is mounted" '^2$' grep -Ec 'mountPath: /config|secretName: "files"' rendered.yaml
-render
-scheme=http
+render --set tlsSecret=fleet-tls
 # Chart 0.1.0 numbered nodes by their pods, and kept no id file.
 spawn old "$TIDEGATE_BIN" serve --node-id 2 --cluster-name fleet --node-data-dir claims/data-fleet-1/node
 wait_for "the old volume is initialized" curl -sf http://127.0.0.1:7402/livez
 stop old
 for n in 0 1 2; do start_pod $n; done
 wait_until_ready
-expect "default values form a cluster, and a volume of chart 0.1.0 keeps its id" '^ *2 +voter .*fleet-1' in_pod 0 cluster status
-expect "default values keep /metrics on the device port" '^tidegate_ready ' get 0 7400/metrics
+refusal() { ! "$@"; }
+expect "the admin port is closed until the first token" 'UNAUTHENTICATED.*grant-admin' refusal in_pod 0 cluster token create --role admin visitor
+grant_token
+expect "default values form a cluster, and a volume of chart 0.1.0 keeps its id" '^ *2 +voter .*fleet-1' tg cluster status
+expect "default values keep /metrics off the device port" '^404$' get 0 7400/metrics --no-fail -o /dev/null -w '%{http_code}'
 ! grep -qi console rendered.yaml || fail "default values enable the console"
 for n in 0 1 2; do stop pod-$n KILL; done
-rm -r claims
+rm -r claims ops.token
 
 cat > values.yaml << END
 tlsSecret: fleet-tls
@@ -69,16 +79,16 @@ settings:
   TIDEGATE_STORAGE_EVENT_ARCHIVE_BYTES: 2147483648
   TIDEGATE_STORAGE_LOG_ENTRIES_KEPT: 0
   TIDEGATE_PROTOCOLS_ALL: false
+  TIDEGATE_PRODUCTS_PUBLIC: true
   TIDEGATE_LOG_LEVEL: null
 END
-if render --set replicas=three 2> /dev/null; then fail "a replica count that is no number is accepted"; fi
+if render --values values.yaml --set replicas=three 2> /dev/null; then fail "a replica count that is no number is accepted"; fi
 render --values values.yaml --set settings.TIDEGATE_PAYLOADS_CACHE_BYTES=21474836480
 if grep -E '[0-9]e\+[0-9]' rendered.yaml; then fail "numbers are rendered with an exponent"; fi
 expect "large numbers reach the node" 'event_archive_bytes = "?2147483648' in_pod 0 config print --node-id 1
-scheme=https
 for n in 0 1 2; do start_pod $n; done
 wait_until_ready
-(umask 077; in_pod 0 cluster token create --role admin ops > ops.token 2> token.log) || fail "$(cat token.log)"
+grant_token
 export TIDEGATE_ENDPOINT=https://fleet-1.$domain:7500 TIDEGATE_CA=$work/ca.pem TIDEGATE_TOKEN_FILE=$work/ops.token
 create_product app ""
 deploy 1.0.0

@@ -1,5 +1,8 @@
 # Three nodes on one machine, to try a cluster in containers: `podman compose up`, or `docker compose up`.
-# They use neither TLS nor tokens, so their ports are published on loopback only. For anything else see docs/guide/production.md.
+# They use no TLS, so their ports are published on loopback only. For anything else see docs/guide/production.md.
+# The admin ports serve nobody until two nodes have asked for the first token:
+#   hash=$(tidegate cluster token secret ops.token)
+#   for node in node-1 node-2; do docker compose exec $node tidegate cluster grant-admin ops --sha256 $hash; done
 x-node: &node
   image: tidegate
   restart: on-failure

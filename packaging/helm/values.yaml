@@ -11,11 +11,10 @@ clusterName: fleet
 storage:
   size: 10Gi
   className: ""
-# A secret with tls.crt, tls.key and ca.crt, used by every listener. The certificate must name *.RELEASE.NAMESPACE.svc and the
-# name that devices use, and allow both server and client authentication. Without a secret all traffic is plain text.
+# Required: a secret with tls.crt, tls.key and ca.crt, used by every listener. The certificate must name *.RELEASE.NAMESPACE.svc and the
+# name that devices use, and allow both server and client authentication.
 tlsSecret: ""
-# Serve the dashboard, /v1/status and /metrics on port 7700. If false, they are on the device port, where every device can read them.
-# Set it to true before you expose the device service. It is off by default so that existing scrape configurations keep working.
+# Serve the status page and /metrics on port 7700. They need no token, so every pod that reaches the port can read them.
 statusListener: false
 console:
   # Serve the web console on port 7800 of the service RELEASE-console.

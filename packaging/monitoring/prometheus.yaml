@@ -1,4 +1,4 @@
-# Scrapes `listen.status` of each node; a node without it has its metrics on the device port. Without TLS: scheme http, and no tls_config.
+# Scrapes `listen.status` of each node. Without TLS: scheme http, and no tls_config.
 rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: tidegate

@@ -2,6 +2,7 @@
 {{- $domain := printf "%s.%s.svc" $name .Release.Namespace }}
 {{- $count := int .Values.replicas }}
 {{- if ne (toString $count) (include "tidegate.text" .Values.replicas) }}{{ fail (printf "replicas must be a whole number, got %v" .Values.replicas) }}{{ end }}
+{{- if not .Values.tlsSecret }}{{ fail "tlsSecret must name a secret with tls.crt, tls.key and ca.crt: see docs/reference/kubernetes.md" }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -53,7 +54,7 @@ spec:
             - {name: TIDEGATE_ADVERTISE_ADMIN, value: "$(POD).{{ $domain }}:7500"}
             - {name: TIDEGATE_ADVERTISE_PEER, value: "$(POD).{{ $domain }}:7600"}
             # For the command line under `kubectl exec`.
-            - {name: TIDEGATE_ENDPOINT, value: "http{{ if .Values.tlsSecret }}s{{ end }}://$(POD).{{ $domain }}:7500"}
+            - {name: TIDEGATE_ENDPOINT, value: "https://$(POD).{{ $domain }}:7500"}
             {{- $listeners := list "DEVICE" "ADMIN" "PEER" }}
             {{- if .Values.statusListener }}
             {{- $listeners = append $listeners "STATUS" }}
@@ -66,16 +67,12 @@ spec:
             - {name: TIDEGATE_CONSOLE_URL, value: {{ . | quote }}}
             {{- end }}
             {{- end }}
-            {{- if .Values.tlsSecret }}
             {{- range $listener := $listeners }}
             - {name: TIDEGATE_TLS_{{ $listener }}_CERT, value: /tls/tls.crt}
             - {name: TIDEGATE_TLS_{{ $listener }}_KEY, value: /tls/tls.key}
             {{- end }}
             - {name: TIDEGATE_TLS_PEER_CA, value: /tls/ca.crt}
             - {name: TIDEGATE_CA, value: /tls/ca.crt}
-            {{- else }}
-            - {name: TIDEGATE_INSECURE, value: "true"}
-            {{- end }}
             {{- range $key, $value := .Values.settings }}
             {{- if not (kindIs "invalid" $value) }}
             - {name: {{ $key }}, value: {{ include "tidegate.text" $value | quote }}}
@@ -92,10 +89,10 @@ spec:
             - {name: console, containerPort: 7800}
             {{- end }}
           readinessProbe:
-            httpGet: {path: /readyz, port: device, scheme: {{ if .Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
+            httpGet: {path: /readyz, port: device, scheme: HTTPS}
             periodSeconds: 2
           livenessProbe:
-            httpGet: {path: /livez, port: device, scheme: {{ if .Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
+            httpGet: {path: /livez, port: device, scheme: HTTPS}
             initialDelaySeconds: 30
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
@@ -104,13 +101,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
-            {{- end }}
             {{- if .Values.configSecret }}
             - {name: config, mountPath: /config, readOnly: true}
             {{- end }}
-      {{- if or .Values.tlsSecret .Values.configSecret }}
       volumes:
         {{- range $volume, $secret := dict "tls" .Values.tlsSecret "config" .Values.configSecret }}
         {{- if $secret }}
@@ -118,7 +112,6 @@ spec:
           secret: {secretName: {{ $secret | quote }}, defaultMode: 0440}
         {{- end }}
         {{- end }}
-      {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -1,5 +1,5 @@
 # Builds the previous release from git history, unless INTEROP_OLD_BINARY names a build of it.
-commit=c6ae0b768192297481b1a7a06cd0750dc684ea56
+commit=982a3aa7af8489b18fbbc8095a9b384c704dba05
 old=${INTEROP_OLD_BINARY:-$INTEROP_CACHE/$commit/target/release/tidegate}
 if [ -z "${INTEROP_OLD_BINARY:-}" ] && [ ! -x "$old" ]; then
   git -C ../.. archive --prefix="$commit/" --output="$INTEROP_CACHE/source.tar" $commit ||

@@ -1,4 +1,4 @@
-# A rolling upgrade from the previous release under load, with the old CLI, and an old agent behind an old edge.
+# A rolling upgrade from the previous release under load, with the old CLI and an old agent.
 . "$(dirname "$0")/../lib.sh"
 . "$suite/fleet.sh"
 new=$TIDEGATE_BIN old=$INTEROP_CACHE/tidegate
@@ -28,7 +28,8 @@ write_devices() {
 count() { wc -l < "$1.log"; }
 has_progressed() { [ "$(count "$1")" -ge "$2" ] || ! kill -0 "${pids[$1]}"; }
 has_reported() { tidegate -o json events tail --release "$1" --kind succeeded | jq -e 'length > 0'; }
-leads() { tidegate -o json cluster status | jq -e ".leader == $1" || { tidegate cluster transfer-leader --to "$1"; false; }; }
+old_node_leads() { tidegate -o json cluster status | jq -e ".leader > $1"; }
+has_version() { tidegate -o json cluster settings | jq -e ".cluster_version == $1" > /dev/null; }
 
 # reviewed ARGUMENTS...: runs a command. Once there is a reviewer, it must become a proposal, which they approve.
 reviewed() {
@@ -85,30 +86,43 @@ exercise "three old nodes"
 mkdir backups
 quietly tidegate cluster backup backups/old
 
-for n in 1 2; do
-  restart $n "$new"
-  wait_for "an old node leads" leads 3
-  exercise "$n of 3 nodes upgraded, old leader"
-  wait_for "a new node leads" leads $n
-  exercise "$n of 3 nodes upgraded, new leader"
-done
-wait_for "the last old node leads" leads 3
-restart 3 "$new"
-exercise "three new nodes with the old CLI, edge and agent"
-
-TIDEGATE_BIN=$new
 stop edge
 start_edge "$new"
+exercise "a new edge on its old data, behind old nodes"
+
+for n in 1 2; do
+  restart $n "$new"
+  tidegate cluster transfer-leader --to $n > /dev/null 2>&1 || true
+  wait_for "an old node leads again" old_node_leads $n
+  exercise "$n of 3 nodes upgraded"
+  has_version 8 || fail "the cluster version was raised while an old node could lead"
+done
+restart 2 "$old"
+exercise "a node goes back to the old build"
+restart 2 "$new"
+restart 3 "$new"
+wait_for "the cluster raises its version" has_version 9
+exercise "three new nodes with the old CLI and agent"
+
+spawn old-edge env -u TIDEGATE_BIN "$old" edge --name old --data-dir old-edge --upstream "$TIDEGATE_ENDPOINT" \
+  --listen-device 127.0.0.5:7400 --listen-admin 127.0.0.5:7500
+wait_for "an old edge is refused" grep "this edge is too old" old-edge.log
+stop old-edge
+stop node-3
+! timeout 60 env -u TIDEGATE_BIN "$old" serve --config node-3.toml > old-node.log 2>&1 || fail "the old build exited with 0"
+expect "the old build refuses the upgraded data" "cannot apply log entry|supports up to 8" cat old-node.log
+TIDEGATE_BIN=$new
+start_node 3
+wait_for "node 3 is ready" is_ready 3
 stop agent
 start_agent "$new"
-exercise "the new CLI, and a new edge and agent on their old data"
+exercise "the new CLI, and a new agent on its old data"
 
-change cluster settings cluster_version=8
 change cluster token create edge --role edge --expires 1d --secret-file edge.token
 stop edge
 TIDEGATE_TOKEN_FILE=edge.token start_edge "$new"
 change trust set --require-edge-role on
-exercise "cluster version 8, and the role edge"
+exercise "the role edge"
 
 for product in load pump; do change credential add-issuer factory.key --generate --product $product; done
 issue=(tidegate credential issue --issuer-key factory.key --batch fleet)

@@ -181,14 +181,12 @@ pub(crate) fn classify(status: &Status) -> FailureKind {
     }
 }
 
-/// Whether the refusal comes from the state machine, and so also covers earlier attempts with the same request id. The leader
-/// checks cluster versions before it appends to the log.
+/// Whether the refusal comes from the state machine, and so also covers earlier attempts with the same request id.
 pub(crate) fn is_from_state_machine(refusal: &Refusal) -> bool {
-    !matches!(refusal.code.as_str(), "CLUSTER_TOO_OLD" | "MEMBER_TOO_OLD")
-        && matches!(
-            refusal.status,
-            Code::Aborted | Code::FailedPrecondition | Code::InvalidArgument | Code::NotFound | Code::AlreadyExists
-        )
+    matches!(
+        refusal.status,
+        Code::Aborted | Code::FailedPrecondition | Code::InvalidArgument | Code::NotFound | Code::AlreadyExists
+    )
 }
 
 fn details(status: &Status) -> Option<admin::Refusal> {

@@ -120,7 +120,7 @@ impl Client {
     /// record. Idempotent: after an error, call it again.
     ///
     /// # Errors
-    /// [`Error::Refused`] `NOT_FOUND` if there is no such product, `CLUSTER_TOO_OLD` below cluster version 6.
+    /// [`Error::Refused`] `NOT_FOUND` if there is no such product.
     pub async fn forget_devices(
         &self,
         product: &ProductId,
@@ -135,7 +135,7 @@ impl Client {
     /// Lists reboot groups and the machines that hold a slot.
     ///
     /// # Errors
-    /// [`Error::Refused`] `CLUSTER_TOO_OLD` if the cluster version does not support them.
+    /// [`Error::Refused`] if the caller may not read them, or no node answers.
     pub async fn reboots(&self) -> Result<Vec<admin::RebootGroup>, Error> {
         let message = admin::ListRebootsRequest {};
         let call = self.call(Kind::Read, &message, rpc!(FleetServiceClient::list_reboots));

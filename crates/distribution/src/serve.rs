@@ -109,12 +109,12 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         let Some(edge::follow_request::Message::Open(open)) = first.and_then(|request| request.message) else {
             return Err(refuse(first_must_open()));
         };
+        let scope = Scope::read(&open.products, &limit).map_err(refuse)?;
         if open.revision < REVISION {
             self.0.followers().inspect(|followers| followers.record_outdated(&open.name));
             let rule = format!("must be at least {REVISION}: this edge is too old, upgrade it");
             return Err(refuse(FollowError::Field { field: "revision", value: open.revision.to_string(), rule }));
         }
-        let scope = Scope::read(&open.products, &limit).map_err(refuse)?;
         let slot = self.0.slot().map_err(refuse)?;
         let (sender, stream) = status_stream(FOLLOW_BUFFER_MAX);
         let origin = Arc::clone(&self.0);

@@ -79,10 +79,10 @@ fn read_changed(change: impl FnOnce(&mut tidegate_proto::storage::v1::EntryEnvel
 #[test]
 fn what_a_newer_build_wrote_is_refused_and_named() {
     let newer = read_changed(|envelope| {
-        envelope.format = 3;
-        envelope.min_reader = 2;
+        envelope.format = 4;
+        envelope.min_reader = 3;
     });
-    assert_eq!(newer.to_string(), "entry of format 3 requires a reader of format 2, this build reads up to 1");
+    assert_eq!(newer.to_string(), "entry of format 4 requires a reader of format 3, this build reads up to 2");
 
     let problem = |error: EntryError| match error {
         EntryError::Malformed(malformed) => malformed.to_string(),

@@ -77,7 +77,7 @@ async fn a_follower_receives_an_equal_catalog_and_its_staleness() {
     let mut catalog = Catalog::default();
     loop {
         match stream.message().await.unwrap().unwrap().message.unwrap() {
-            Response::Header(_) => {}
+            Response::Trust(_) | Response::Header(_) => {}
             Response::Records(records) => put(&mut catalog, records),
             Response::Trailer(trailer) => {
                 assert_eq!(trailer.roots.unwrap().digest[..], catalog.digest().0);

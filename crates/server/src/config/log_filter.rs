@@ -77,7 +77,7 @@ mod tests {
             ("Warning, tidegate_gateway=Information", "warn,tidegate_gateway=info"),
             ("info,openraft=warn,openraft::core::heartbeat=error", "info,openraft=warn,openraft::core::heartbeat=error"),
             ("info,", "info"),
-            ("tidegate_server::verify[a]=Err", "tidegate_replica::verify[a]=error,tidegate_server::verify[a]=error"),
+            ("tidegate_replica::verify[a]=Err", "tidegate_replica::verify[a]=error"),
             ("tidegate_gateway", "tidegate_gateway"),
             ("hyper::client,warn", "hyper::client,warn"),
             ("warn,my_module=trace", "warn,my_module=trace"),

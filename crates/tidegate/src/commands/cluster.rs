@@ -153,12 +153,6 @@ async fn settings(client: &Client, output: Output, changes: &[String]) -> Outcom
         let change = settings_change(changes)?;
         let response = client.cluster_update_settings(&change, &client.request_id()).await?;
         note(format!("updated settings to revision {} at config version {}", response.version, response.config_version));
-        // Outdated edges are among them.
-        if change.cluster_version.is_some()
-            && let Ok(status) = client.cluster_status().await
-        {
-            failing_tasks(client, &status).await.iter().for_each(|task| note(format!("warning: {task}")));
-        }
     }
     let settings = client.cluster_settings(Consistency::Linearizable).await?.settings.unwrap_or_default();
     let value = map([
@@ -182,9 +176,8 @@ fn settings_change(pairs: &[String]) -> Outcome<SettingsChange> {
         match key {
             "history_versions_max" => change.history_versions_max = Some(small()?),
             "audit_records_max" => change.audit_records_max = Some(value),
-            "cluster_version" => change.cluster_version = Some(small()?),
             "expected_version" => change.expected_version = Some(value),
-            _ => return Err(bad("must set history_versions_max, audit_records_max, cluster_version or expected_version")),
+            _ => return Err(bad("must set history_versions_max, audit_records_max or expected_version")),
         }
     }
     Ok(change)

@@ -6,10 +6,6 @@ use tidegate_planning::release::Target;
 /// Adds `protocol` to a product. Returns what the operator must know about it.
 pub fn enable(product: &mut Product, target: &Target, protocol: Protocol) -> Option<String> {
     let (name, id) = (protocol.as_str(), &product.id);
-    // A target has no protocols only if the cluster cannot store them.
-    if target.protocols.is_empty() {
-        return Some(format!("warning: the cluster version is too old to add {name} to the `protocols` of product {id}"));
-    }
     if !product.protocols.insert(protocol) || target.is_new {
         return None;
     }

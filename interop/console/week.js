@@ -44,6 +44,7 @@ async function ship(page) {
   await page.getByLabel("Next stages").fill("most=80,all=100");
   await preview(page, "week-stages", "Save stages");
   await see(page, "stage 1 of 3");
+  tidegate("rollout", "complete", "kiosk-beta-2.0.0", "--reason", "tested");
   await page.goto("/releases/kiosk");
   await link(page, "Promote kiosk-beta-2.0.0").click();
   await page.getByLabel("To cohort").selectOption("stable");
@@ -55,6 +56,7 @@ async function ship(page) {
 
 async function environments(page) {
   await release(page, "3.0.0", { to: "env=test", stages: "all=100" });
+  tidegate("rollout", "advance", "kiosk-3.0.0", "--reason", "tested");
   await link(page, "Promote to environment kiosk-3.0.0").click();
   await page.getByLabel("To devices with").fill("env=prod");
   await preview(page, "week-environment", "Promote");

@@ -3,6 +3,7 @@
 mod everyday;
 mod explanations;
 mod interventions;
+mod scope;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -26,6 +26,7 @@ steps:
   - do: {publish: rc-1}
   - check: {product: click, device: user, release: app-1}
     expect: {eligible: false, reason: UP_TO_DATE}
+  - do: {complete: rc-1, reason: tested}
   - do: {promote: rc-1, to: stable, as: stable-12}
   - expect_object: {kind: release, id: stable-12, software_version: "12", bundle: i12}
   - apply:

@@ -3,7 +3,7 @@
 mod fleet;
 
 use tidegate_controller::Health;
-use tidegate_machine::Code;
+use tidegate_machine::{Code, known_failure};
 use tidegate_model::{Catalog, Command, ObjectRef, RequestId, Timestamp};
 use tidegate_planning::deployment::{self, Context, Intent, Plan, Refusal, wire};
 use tidegate_planning::publication::Publications;
@@ -65,6 +65,9 @@ impl Admin {
         let planned =
             node.replica.blocking("release plan", move || plan(&wanted, &catalog, health.as_ref(), version, now)).await?;
         let mut plan = planned.map_err(refusal_error)?;
+        if request.acknowledge {
+            plan.command = plan.command.map(known_failure::acknowledged);
+        }
         if has_fleet {
             // A failed read of the fleet store looks like a stage without devices.
             node.events.require_loaded()?;

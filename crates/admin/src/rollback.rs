@@ -29,13 +29,8 @@ impl Admin {
         };
         let published = node.replica.read_linearizable().await?;
         let catalog = published.state.catalog();
-        let release = selection.resolve(catalog)?;
-        let options = Options {
-            to: request.to,
-            environment: selection.environment.clone(),
-            acknowledge: request.acknowledge,
-            reason: request.reason,
-        };
+        let release = selection.resolve_rollback(catalog, request.to.as_deref())?;
+        let options = Options { to: request.to, acknowledge: request.acknowledge, reason: request.reason };
         let plan = rollback::plan(catalog, release, &options);
 
         let mut response = admin::RollbackResponse::default();

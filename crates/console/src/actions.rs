@@ -9,6 +9,7 @@ mod create;
 mod deployment;
 mod devices;
 mod holds;
+mod known_failure;
 mod manifest;
 mod nodes;
 mod pause;
@@ -142,7 +143,7 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
     };
     let previewed = match planned {
         _ if page.retry.is_some() => Ok(None),
-        Ok(Some(plan)) => Preview::of(cx, &page.dialog, plan).await.map(Some),
+        Ok(Some(plan)) => known_failure::preview(cx, &mut page.dialog, plan).await.map(Some),
         other => other.map(|_| None),
     };
     match previewed {

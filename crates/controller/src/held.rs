@@ -12,7 +12,7 @@ use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::health::facts::VERSION_ATTRIBUTE;
-use crate::held_mark::{CHECK_QUERY, OUTAGE};
+use crate::held_mark::OUTAGE;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, SIGHTING_LAG, WINDOWED_SLICE};
@@ -64,7 +64,7 @@ pub(crate) fn held(
     }
     if lacks_query(view, counted, now) {
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
-        let message = format!("stage {stage}: {result}{CHECK_QUERY}{release}`");
+        let message = format!("stage {stage}: {result}{}{release}`", Held::CHECK_QUERY);
         return Some(Finding { held: Held { cause: HeldCause::NoReports, message }, suspicion: None });
     }
     // More samples end that by themselves.

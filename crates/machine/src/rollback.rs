@@ -67,8 +67,6 @@ pub enum Refusal {
         "devices that went back to {0} have failed or fallen silent. Choose another version with --to, or continue with --acknowledge"
     )]
     Halted(ReleaseId),
-    #[error("{0} would be rolled back too, and is for other environments as well. To include those, omit --env")]
-    OtherEnvironment(ReleaseId),
 }
 
 /// Plans the rollback of a published release.

@@ -189,6 +189,8 @@ pub enum Verb {
         /// Whether the version stays as it is.
         keep_version: bool,
     },
+    /// Lets the other commands of its batch offer the release's version to more devices, although it has failed. It changes nothing.
+    Acknowledge,
 }
 
 /// Removes an object.

@@ -40,6 +40,21 @@ impl fmt::Display for Held {
 }
 
 impl Held {
+    /// Precedes the release at the end of the message if the gate's query holds the rollout. Replaying the log depends on it.
+    pub const CHECK_QUERY: &str = ". Check the query with `tidegate get policy ";
+
+    /// Whether the gate's query is the cause. Stored holds tell that only by their message.
+    #[must_use]
+    pub fn is_for_query(&self) -> bool {
+        self.message.rsplit_once(Self::CHECK_QUERY).is_some_and(|(_, release)| !release.contains(' '))
+    }
+
+    /// Whether the devices report nothing or have stopped checking. The release may be the cause.
+    #[must_use]
+    pub fn is_for_silence(&self) -> bool {
+        self.cause == HeldCause::NoReports && !self.is_for_query()
+    }
+
     /// The inverse of `Display`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {

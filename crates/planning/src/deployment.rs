@@ -101,7 +101,11 @@ pub enum Action {
 /// Plans an intent. Equal inputs give an equal command, so a repeated request finds its open proposal.
 pub fn plan(intent: &Intent, cx: &Context<'_>) -> Result<Plan, Refusal> {
     match intent {
-        Intent::Release(wanted) => boards::plan(wanted, cx),
+        Intent::Release(wanted) => {
+            let plan = boards::plan(wanted, cx)?;
+            crate::environments::require_all_reached(wanted, &plan, cx)?;
+            Ok(plan)
+        }
         Intent::Transition(wanted) => transition::plan(wanted, cx),
     }
 }

@@ -10,6 +10,7 @@ pub mod deployment;
 pub mod diagnosis;
 pub mod diff;
 mod digests;
+mod environments;
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub mod status;
 mod stranding;
 pub mod targeting;
 pub mod time_based;
+pub mod unfreeze;
 pub mod verdict;
 mod view;
 pub mod wait;

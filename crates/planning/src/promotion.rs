@@ -1,12 +1,13 @@
 //! Promotion by deploying the files of a version again. Unlike the copy of one release, that can reach environments and all boards.
 
 use tidegate_machine::promotion::first_gate;
+use tidegate_machine::promotion_source;
 use tidegate_model::{
-    Catalog, CohortId, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, StageState, Verb, board,
-    environment, full_files, policy_of, version_of, withdrawal,
+    Catalog, CohortId, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, Verb, board, environment,
+    full_files, policy_of, version_of, withdrawal,
 };
 
-use crate::deployment::NewRelease;
+use crate::deployment::{NewRelease, Refusal};
 use crate::{staging, time_based};
 
 /// The request that gives the releases of one version to `to`: a cohort, or attributes such as `env=prod`.
@@ -90,10 +91,11 @@ pub fn is_suspect(release: &Release) -> bool {
     release.linked && !is_promotable(release) && !withdrawal::is_superseded_healthy(release)
 }
 
-/// Whether it has gates, and has not passed them.
-pub fn is_unproven(catalog: &Catalog, release: &Release) -> bool {
-    let is_gated = first_gate(&policy_of(catalog, &release.id).stages).is_some();
-    is_gated && !release.rollout.was_completed && release.rollout.stage_state != StageState::Passed
+/// Fails unless each source of a promotion that is on offer has passed its last stage, or has been completed.
+pub fn require_finished(sources: &[&Release]) -> Result<(), Refusal> {
+    let mut live = sources.iter().filter(|it| is_promotable(it));
+    let unfinished = live.find_map(|it| Some((it.id.clone(), promotion_source::unfinished(it)?)));
+    unfinished.map_or(Ok(()), |(release, why)| Err(Refusal::Unfinished { release, why }))
 }
 
 /// Whether it is for an environment or other selected devices only.

@@ -73,8 +73,6 @@ pub enum Warning {
     DevicesOffline(ReleaseId, ReleaseId),
     #[error("the pacing of {0} has ended, so resuming offers it to all targets of the stage at once")]
     ResumedUnpaced(ReleaseId),
-    #[error("the gate has stopped {1}, which has the same bundle as {0}; see `tidegate rollout status {1}`")]
-    StoppedElsewhere(ReleaseId, ReleaseId),
     #[error("this skips the gate of {0}, although {1} of {2} devices that tried it have failed")]
     FailuresSkipped(ReleaseId, u64, u64),
     #[error("this overrides the hold of {0}: {cause}", cause = describe(*.1))]
@@ -222,7 +220,6 @@ impl From<&Warning> for types::Warning {
             Warning::PacingEnded(id) | Warning::ResumedUnpaced(id) => ("PACING_ENDED", ObjectRef::Release(id)),
             Warning::LastGateSkipped(id) | Warning::GatesSkipped(id) => ("LAST_GATE_SKIPPED", ObjectRef::Release(id)),
             Warning::DevicesOffline(id, _) => ("DEVICES_OFFLINE", ObjectRef::Release(id)),
-            Warning::StoppedElsewhere(id, _) => ("STOPPED_ELSEWHERE", ObjectRef::Release(id)),
             Warning::FailuresSkipped(id, ..) => ("FAILURES_SKIPPED", ObjectRef::Release(id)),
             Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
             Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
@@ -245,9 +242,6 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let version = version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
-    let is_stopped = |other: &&Release| other.rollout.gate_failed || tidegate_controller::is_held_for_silence(other);
-    let mut others = catalog.releases().values().map(|it| &it.body).filter(|it| it.bundle == release.bundle && it.id != *id);
-    warnings.extend(others.find(is_stopped).map(|other| Warning::StoppedElsewhere(id.clone(), other.id.clone())));
     Some(warnings)
 }
 

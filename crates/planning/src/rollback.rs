@@ -2,16 +2,20 @@
 
 pub mod boards;
 pub mod cohorts;
+mod pause;
+mod scope;
 
 use std::collections::BTreeSet;
 
-use tidegate_machine::ReasonCode;
 use tidegate_machine::rollback::{self, Refusal, Target};
+use tidegate_machine::{ReasonCode, environments};
 use tidegate_model::continuous::successors;
 use tidegate_model::{
     Catalog, CohortId, Command, HoldKind, HoldScope, Invalid, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage,
     Transition, Updater, Verb, board, environment, policy_of, version_of,
 };
+
+pub use self::pause::Pause;
 
 /// A release as operators name it. Only the product is needed while that has one cohort.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,8 +51,6 @@ impl<'c> Found<'c> {
 pub struct Options {
     /// A version or a release ID; by default the last healthy release.
     pub to: Option<String>,
-    /// The only environment whose devices may go back.
-    pub environment: Option<String>,
     /// Continue although the old version has failed.
     pub acknowledge: bool,
     /// For the rollout and the audit log; by default the verdict of a failed gate.
@@ -70,6 +72,12 @@ impl Selection {
     /// The published release that it names.
     pub fn resolve<'c>(&self, catalog: &'c Catalog) -> Result<&'c Release, Invalid> {
         Ok(self.find_unsplit(catalog)?.unambiguous()?[0])
+    }
+
+    /// The release that a rollback `to` a version withdraws. Fails if that would reach beyond the environment or cohort.
+    pub fn resolve_rollback<'c>(&self, catalog: &'c Catalog, to: Option<&str>) -> Result<&'c Release, Invalid> {
+        let release = self.resolve(catalog)?;
+        self.require_scope(catalog, release, to).map(|()| release)
     }
 
     /// The releases that it names: those of [`boards`], or else one. For `lagging`, see [`Self::find_boards`].
@@ -162,15 +170,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options) -> Plan {
     let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
     let way_back = to.and_then(|to| {
         let to = to.as_ref().map_or(Target::Default, Target::Chosen);
-        let plan = rollback::plan(catalog, release, to, options.acknowledge)?;
-        let mut others = plan.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
-        // One that goes there already sends no further device back.
-        let is_shared = |other: &&Release| {
-            other.rollout.revert_to.as_ref() != Some(&plan.target)
-                && other.cohort == release.cohort
-                && options.environment.as_ref().is_some_and(|name| !is_only_for(catalog, other, name))
-        };
-        others.find(is_shared).map(|other| Refusal::OtherEnvironment(other.id.clone())).map_or(Ok(plan), Err)
+        rollback::plan(catalog, release, to, options.acknowledge)
     });
     let command = match (&way_back, release.rollout.state) {
         (Ok(plan), _) => Some(Command::Rollback(Rollback {
@@ -189,10 +189,6 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options) -> Plan {
     let mut notices = Vec::new();
     if let Ok(plan) = &way_back {
         let product = &release.product;
-        let shared = options.environment.as_ref().filter(|name| !is_only_for(catalog, release, name));
-        notices.extend(
-            shared.map(|name| format!("{} is not only for {name}: it is withdrawn from its other targets too", release.id)),
-        );
         notices.extend(plan.passed_over.iter().map(|id| {
             let instead = match catalog.releases().get(id).map(|other| &other.body) {
                 Some(other) if tidegate_model::continuous::is_overtaken(other, &policy_of(catalog, id)) => {
@@ -272,11 +268,7 @@ fn is_completed_elsewhere(catalog: &Catalog, release: &Release) -> bool {
 }
 
 fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {
-    let (rule, policy) = (environment::rule(environment), policy_of(catalog, &release.id));
-    let parent = tidegate_model::board::without_board(catalog, &release.product, &release.cohort);
-    let cohort = catalog.cohorts().get(&(release.product.clone(), parent.clone()));
-    cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()])
-        || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector))
+    environments::of_release(catalog, release).is_some_and(|own| own.iter().eq([environment]))
 }
 
 /// Whether the release's last stage is only for this environment, or all that it has reached so far are.

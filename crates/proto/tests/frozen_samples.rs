@@ -358,6 +358,14 @@ fn the_held_cause_of_refused_reports_is_read() {
     assert_eq!(Held::try_from(wire::Held::decode(messages[0].as_slice()).unwrap()), Ok(held));
 }
 
+#[test]
+fn the_acknowledgement_of_a_failure_is_read() {
+    use tidegate_model::{ReleaseId, Transition, Verb};
+    let transition = Transition::new(ReleaseId::new("r1").unwrap(), Verb::Acknowledge);
+    let messages = frozen("acknowledge-v1", || vec![wire::Transition::from(&transition).encode_to_vec()]);
+    assert_eq!(Transition::try_from(wire::Transition::decode(messages[0].as_slice()).unwrap()), Ok(transition));
+}
+
 /// What a product says of versions came later.
 #[test]
 fn products_that_say_whether_a_version_identifies_a_release_are_read() {

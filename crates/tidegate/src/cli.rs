@@ -39,7 +39,7 @@ use self::import::Import;
 use self::reboot::Reboot;
 pub use self::release::Release;
 pub use self::rollout::{Rollout, TransitionArgs};
-pub use self::shared::{Global, Output, RequestId, Yes};
+pub use self::shared::{Acknowledge, Global, Output, RequestId, Yes};
 use crate::settings::NodeSettings;
 
 /// Scripts read the second word of `--version`, so the build follows it.
@@ -97,9 +97,9 @@ pub enum Command {
     Rollout(Rollout),
     /// Upload a new version, roll it out in stages, and wait for the result
     Deploy(Box<Deploy>),
-    /// Stop offering a product's newest release until it is resumed
+    /// Stop offering a product's newest and unfinished releases until they are resumed
     Pause(rollback::Which),
-    /// Offer a paused release again
+    /// Offer paused releases again
     Resume(rollback::Resume),
     /// Send the devices of a product's newest release back to the last healthy version
     Rollback(rollback::Rollback),
@@ -109,7 +109,7 @@ pub enum Command {
     Promote(everyday::Promote),
     /// Stop all updates of a product, except rollbacks, until a date
     Freeze(everyday::Freeze),
-    /// End the freezes of a product
+    /// End the freeze of a product or cohort
     Unfreeze(everyday::Scope),
     /// Upload and manage the files that devices install
     #[command(subcommand)]

@@ -15,7 +15,7 @@ async fn status(site: &Site) -> (Vec<String>, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_version_is_promoted_once_unless_it_is_stopped() {
+async fn a_version_is_promoted_once_unless_it_is_stopped_or_unfinished() {
     let site = Site::start("").await;
     site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
     site.introduce(&ACTIVE).await;
@@ -24,6 +24,8 @@ async fn a_version_is_promoted_once_unless_it_is_stopped() {
     assert_eq!(status(&site).await, (vec!["beta 2.0.0 PAUSED 0".to_owned(), "stable 1.0.0 COMPLETED 5".to_owned()], 1));
     assert_has(&site.run("promote app --to stable", 1).await.1, &["is stopped"]);
     site.run("resume app --cohort beta", 0).await;
+    assert_has(&site.run("promote app --to stable", 1).await.1, &["has not passed its last stage"]);
+    site.run("promote app --cohort beta --full --reason tested", 0).await;
     site.run("promote app --to stable", 0).await;
     assert_has(&site.run("promote app --to stable", 0).await.1, &["nothing was changed"]);
     assert_eq!(status(&site).await.0[1..], ["stable 2.0.0 RUNNING 0", "stable 1.0.0 COMPLETED 5"]);
@@ -188,7 +190,7 @@ async fn resume_names_the_boards_that_stay_paused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_several_are_paused() {
+async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_after_separate_pauses() {
     let site = Site::start("").await;
     site.cluster.apply("[{kind: cohort, id: beta, product: app}, {kind: cohort, id: old, product: app}]").await;
     let file = site.cluster.folder.path().join("app.bin").display().to_string();
@@ -197,16 +199,12 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_if_sever
         site.run(&format!("deploy {files} --product app --version {version} --cohort {cohort} --no-wait"), 0).await;
     }
     site.run("promote app --cohort old --full --reason test", 0).await;
-    for _ in 0..2 {
-        assert_has(
-            &site.run("pause app", 0).await.1,
-            &["still on offer: ", "; to stop that too: tidegate pause app --cohort old"],
-        );
-        let rows = status(&site).await.0;
-        for (version, state) in [("1.5.0", "COMPLETED"), ("2.0.0", "PAUSED"), ("3.0.0", "PAUSED")] {
-            let mut own = rows.iter().filter(|row| row.contains(version)).peekable();
-            assert!(own.peek().is_some() && own.all(|row| row.contains(state)), "{rows:?}");
-        }
+    for effect in ["paused 6 rollouts", "nothing was changed"] {
+        assert_has(&site.run("pause app", 0).await.1, &[effect, "tidegate pause app --cohort stable --version 1.0.0"]);
+    }
+    assert_has(&site.run("resume app", 0).await.1, &["resumed 6 rollouts"]);
+    for cohort in ["beta", "stable"] {
+        site.run(&format!("pause app --cohort {cohort}"), 0).await;
     }
     assert_has(&site.run("resume app", 2).await.1, &["several paused releases", "in cohort beta:gw", "choose with --cohort"]);
     assert_has(&site.run("resume app --cohort beta", 0).await.1, &["resumed 2 rollouts", "these stay paused: app-2.0.0:"]);
@@ -237,6 +235,7 @@ async fn boards_in_the_same_state_share_their_advice_warnings_and_table() {
     site.run("pause app --board pi --reason other", 0).await;
     assert_has(&site.run("status", 0).await.0, &["Likewise in stable:nuc. Next: tidegate resume app --version app-3.0.0:gw\n"]);
     site.run("resume app", 0).await;
+    site.run("promote app --full --reason test", 0).await;
     site.run("promote app --to beta", 0).await;
     for _ in 0..2 {
         let (table, notes) = site.run("rollback app --cohort stable", 0).await;
@@ -357,9 +356,13 @@ async fn the_advice_during_a_rollback_resumes_its_target_and_not_the_bad_version
     let site = Site::start("").await;
     site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
-    for command in
-        ["promote app --to beta", "rollback app --cohort stable", "pause app --cohort beta", "pause app --version 1.0.0"]
-    {
+    for command in [
+        "promote app --full --reason test",
+        "promote app --to beta",
+        "rollback app --cohort stable",
+        "pause app --cohort beta",
+        "pause app --version 1.0.0",
+    ] {
         site.run(command, 0).await;
     }
     assert!(!site.run("status", 0).await.0.contains("resume app --version app-beta-2.0.0"));
@@ -458,6 +461,8 @@ async fn all_boards_that_are_not_stopped_are_promoted() {
         site.run(&format!("deploy {file} --product app --version 2.0.0 --cohort beta --no-wait"), 0).await;
     }
     site.run("pause app --cohort beta --board nuc", 0).await;
+    assert_has(&site.run("promote app --to stable", 1).await.1, &["has not passed its last stage"]);
+    site.run("promote app --cohort beta --full --reason test", 0).await;
     assert_has(&site.run("promote app --to stable", 0).await.1, &["is stopped, and is not promoted"]);
     assert!(status(&site).await.0.contains(&"stable (2 boards) 2.0.0 RUNNING 0".to_owned()), "{:?}", status(&site).await);
 }
@@ -495,6 +500,7 @@ async fn environments_need_no_flag_until_a_rollback() {
         site.run(command, 0).await;
         assert!(status(&site).await.0.contains(&format!("test 2.0.0 {state} 0")), "{command}: {:?}", status(&site).await);
     }
+    site.run("promote app --env test --full --reason tested", 0).await;
     for _ in 0..2 {
         assert!(!site.run("promote app --to env=prod", 0).await.1.contains("LAST_STAGE_NOT_EVERYBODY"));
     }
@@ -509,8 +515,8 @@ async fn a_version_that_one_cohort_has_withdrawn_is_paused_in_the_other() {
     let site = Site::start("").await;
     site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
     site.run(&format!("{DEPLOY} --cohort beta --no-wait"), 0).await;
-    site.run("promote app --to stable", 0).await;
     site.run("promote app --full --cohort beta --reason tested", 0).await;
+    site.run("promote app --to stable", 0).await;
     site.run("rollback app --cohort stable --no-wait", 0).await;
     site.run("pause app", 0).await;
     assert_eq!(status(&site).await.0[0], "beta 2.0.0 PAUSED 0");
@@ -524,9 +530,9 @@ async fn a_pause_without_a_choice_spares_the_older_version_that_devices_go_back_
         site.run("rollout advance app-2.0.0 --reason tested --yes", 0).await;
     }
     site.run("deploy FILE --product app --version 3.0.0 --to env=prod --no-wait", 0).await;
-    assert_has(&site.run("pause app", 0).await.1, &["still on offer: app-2.0.0"]);
+    assert_has(&site.run("pause app", 0).await.1, &["stays on offer", "tidegate pause app --cohort stable --version 2.0.0"]);
     assert_has(&site.run("rollback app --env prod --no-wait", 0).await.1, &["back to app-2.0.0@prod"]);
-    assert_has(&site.run("pause app", 2).await.1, &["choose one"]);
+    assert_has(&site.run("pause app", 0).await.1, &["nothing was changed", "a rollback is still in effect"]);
     assert_has(&site.run("pause app --cohort stable", 0).await.1, &["the rollback of app-prod-3.0.0 waits until you resume"]);
 }
 
@@ -632,15 +638,14 @@ async fn a_record_that_drops_the_reported_environment_warns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pause_of_all_boards_names_the_version_that_continues() {
+async fn a_pause_of_all_boards_stops_the_older_version_too() {
     let site = Site::start("").await;
     let file = site.cluster.folder.path().join("app.bin");
     for (version, board) in [("2.0.0", "pi"), ("2.0.0", "gw"), ("3.0.0", "pi"), ("3.0.0", "gw")] {
         site.run(&format!("deploy {},board={board} --product app --version {version} --no-wait", file.display()), 0).await;
     }
-    // The first board's 2.0.0 is still the latest release of the parent cohort, so it is paused too.
-    assert_has(&site.run("pause app", 0).await.1, &["paused 3 rollouts", "to stop it too: tidegate pause app --version 2.0.0\n"]);
-    assert!(!site.run("pause app --version 2.0.0", 0).await.1.contains("warning"));
+    assert_has(&site.run("pause app", 0).await.1, &["paused 4 rollouts"]);
+    assert_has(&site.run("resume app", 0).await.1, &["resumed 4 rollouts"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

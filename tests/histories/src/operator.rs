@@ -1,5 +1,6 @@
 //! The operator's requests. Each goes into the journal once the cluster has acknowledged it.
 
+mod refusals;
 mod releases;
 mod rollback;
 
@@ -50,9 +51,12 @@ impl World<'_> {
         };
         // A stop counts as acknowledged even if the rest of its command awaits review.
         let is_acknowledged = match action {
-            Action::Resume | Action::Enable | Action::Advance | Action::UndoAndRevert { is_approved: true } => {
-                self.request(name, &release.id, command)?
+            // Enabling what is enabled offers nothing.
+            Action::Enable if !release.is_disabled => self.request(name, &release.id, command)?,
+            Action::Resume | Action::Enable | Action::Advance => {
+                self.offer(name, &release.id, (&release.id, release.version), command)?
             }
+            Action::UndoAndRevert { is_approved: true } => self.request(name, &release.id, command)?,
             _ => self.send(name, &release.id, command)? != Reply::Refused,
         };
         if is_acknowledged && matches!(action, Action::Undo | Action::UndoAndRevert { .. }) {

@@ -20,6 +20,10 @@ pub enum Property {
     LateFailures,
     /// After an acknowledged stop or freeze, no device in its scope is offered the release.
     Stops,
+    /// A version whose gate has failed reaches no other release unless that is acknowledged, and only a finished release is promoted.
+    KnownFailures,
+    /// A deployment to one environment changes no offer in another.
+    Scope,
     /// While reports are refused, no rollout in progress is offered.
     FailsClosed,
     /// What one caller may do under review gives no device a new offer, and a refused request changes no offer.

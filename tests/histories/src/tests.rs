@@ -24,6 +24,11 @@ fn sweep_half(first: u64) {
     {
         assert!(coverage.operations.contains_key(operation), "no history has a successful {operation}");
     }
+    for refusal in
+        ["refuse a failed version", "refuse an unfinished source", "refuse to miss an environment", "refuse to supersede"]
+    {
+        assert!(coverage.operations.contains_key(refusal), "no history has to {refusal}");
+    }
 }
 
 /// In order: a reverted device that moves to another cohort, a window that opens on a settled stage, and a widening to all devices

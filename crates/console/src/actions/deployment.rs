@@ -1,6 +1,8 @@
 //! Adapts the release operation to forms.
 
 use tidegate_admin::refusal_error;
+use tidegate_machine::environments;
+use tidegate_model::environment;
 use tidegate_planning::deployment::{Intent, Plan, Refusal};
 use tidegate_replica::{RequestError, Result};
 
@@ -10,7 +12,12 @@ use crate::params::invalid;
 /// Plans an intent, which supersedes the latest release if it must. The user confirms that with the preview.
 pub fn superseding(cx: &Context<'_>, intent: impl Fn(bool) -> Intent) -> Result<Plan> {
     let planned = plan(cx, &intent(true))?;
-    if planned.superseded.is_some() { Ok(planned) } else { plan(cx, &intent(false)) }
+    // A release that is for other environments too continues behind the new one, if it can.
+    let is_for_others = |id| {
+        let (catalog, names) = (&cx.view.catalog, planned.selector.attributes.get(environment::ATTRIBUTE));
+        names.zip(catalog.releases().get(id)).is_some_and(|(names, it)| !environments::is_only_for(catalog, &it.body, names))
+    };
+    if planned.superseded.as_ref().is_some_and(|id| !is_for_others(id)) { Ok(planned) } else { plan(cx, &intent(false)) }
 }
 
 /// Plans an intent. A refusal is shown at the field that can resolve it.

@@ -193,11 +193,5 @@ fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
     } else {
         format!("The same bundle begins to roll out in cohort {to}.")
     };
-    let effect = unproven(cx, release).iter().fold(effect, |effect, warning| format!("{effect} {warning}"));
     Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, String::new()))
-}
-
-/// The warning for the source of a promotion.
-pub(super) fn unproven(cx: &Context<'_>, release: &Release) -> Option<String> {
-    promotion::is_unproven(&cx.view.catalog, release).then(|| format!("Warning: {} has not passed its gates yet.", release.id))
 }

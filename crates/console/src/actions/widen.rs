@@ -1,5 +1,6 @@
 //! Promotes a release that is for selected devices, such as those of one environment, to others.
 
+use tidegate_admin::refusal_error;
 use tidegate_planning::deployment::NewRelease;
 use tidegate_planning::promotion;
 use tidegate_replica::{RequestError, Result};
@@ -25,10 +26,11 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     if plan.command.is_none() {
         return Err(RequestError::field("to", to, format!("already has stages in {}", plan.release)));
     }
+    promotion::require_finished(&[release]).map_err(refusal_error)?;
     let effects = [format!("Devices with {to} get version {} in stages.", wanted.version)];
     Ok(Some(Plan {
         verb: if plan.superseded.is_some() { "Supersede and promote" } else { "Promote" },
-        effects: effects.into_iter().chain(super::rollout::unproven(cx, release)).chain(deployment::effects(&plan)).collect(),
+        effects: effects.into_iter().chain(deployment::effects(&plan)).collect(),
         command_line: format!("tidegate promote {} --version {}{}", release.product, release.id, flag("to", &to)),
         next: Some(rollout_link(&plan.release)),
         command: plan.command,

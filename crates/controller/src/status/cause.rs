@@ -179,7 +179,7 @@ impl Cause {
         match held.cause {
             HeldCause::NoDevices => Self::NoDevices,
             HeldCause::NoOffers => Self::NoOffers,
-            HeldCause::NoReports if crate::held_mark::is_for_query(held) => Self::QueryUnavailable,
+            HeldCause::NoReports if held.is_for_query() => Self::QueryUnavailable,
             HeldCause::NoReports => Self::NoReports,
             HeldCause::DownloadErrors => Self::DownloadErrors,
             HeldCause::TooFewSuccesses => Self::TooFewSuccesses,

@@ -23,10 +23,17 @@ pub(crate) use self::transition::withdraw::roll_back;
 use crate::edit::Edit;
 use crate::rejection::{Cause, Code};
 use crate::state::State;
-use crate::{limits, readiness, review};
+use crate::{environments, known_failure, limits, promotion_source, readiness, review};
 
 /// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
+    write(edit, command)?;
+    promotion_source::check(edit, command)?;
+    known_failure::check(edit, command)?;
+    environments::check_supersede(edit, command)
+}
+
+fn write(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
     match command {
         Command::Batch(commands) => {
             let is_small = commands.len() <= limits::BATCH_MAX;
@@ -42,7 +49,7 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
                 // Other commands could reuse the deleted ids, which followers would take for updates of the old objects.
                 let is_allowed = commands.len() == 1 || !matches!(command, Command::CascadeDelete(_));
                 rule(is_allowed, "batch", commands.len(), || "must have no other command beside cascade_delete".to_owned())?;
-                execute(edit, command)?;
+                write(edit, command)?;
             }
             Ok(())
         }

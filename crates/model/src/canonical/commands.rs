@@ -106,6 +106,7 @@ encode_variants! {
         10 Enable,
         11 Clear { device },
         12 Promote { to, new_id, keep_version },
+        13 Acknowledge,
     }
     StepAction {
         1 Fire,

@@ -57,7 +57,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     let mut spec = request.described(release::release_spec(target, id.clone(), bundle.id.clone(), version));
     let published = graph::published(cx.catalog, target);
     if becomes_latest {
-        plan.notices.extend(stopped_on_other_board(request).into_iter().chain(no_way_back(request, &published)));
+        plan.notices.extend(no_way_back(request, &published));
     }
     let order = |it: &Release| target.scheme.version(it.version.as_ref()?.as_str());
     match target.scheme.version(version.as_str()) {
@@ -82,12 +82,6 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         plan.push(Command::Transition(Transition::new(id.clone(), verb)));
     }
     Ok(plan)
-}
-
-fn stopped_on_other_board(Request { cx, environment, version, .. }: &Request<'_>) -> Option<Notice> {
-    let mut others = graph::of_all_boards(cx.catalog, &environment.target).into_iter().map(|stored| &stored.body);
-    let stopped = others.find(|it| it.version.as_ref() == Some(version) && promotion::is_suspect(it))?;
-    Some(Notice::StoppedOnOtherBoard(stopped.id.clone()))
 }
 
 /// Devices that have moved from the default cohort run one of its releases, which a rollback here cannot offer.

@@ -27,8 +27,6 @@ pub enum Notice {
         "{0} has no order, so it follows earlier releases; name the versions that devices run now with --replaces, or they get no update"
     )]
     Unordered(VersionText),
-    #[error("{0} has the same version, and was stopped; pause this board too if it may have the same fault")]
-    StoppedOnOtherBoard(ReleaseId),
     #[error("this is the first release of cohort {cohort}, so it has no version to roll back to; to add one: {command}")]
     FirstInCohort { cohort: CohortId, command: String },
     #[error("using the default policy of cohort {cohort}{}", if *.is_narrowed { ", with every stage narrowed by --to" } else { "" })]
@@ -111,7 +109,6 @@ impl Notice {
             Self::Unchanged(..) => "UNCHANGED",
             Self::CohortCreated(_) | Self::BoardCohortCreated(_) => "COHORT_CREATED",
             Self::BoardSkipped(_) => "BOARD_SKIPPED",
-            Self::StoppedOnOtherBoard(_) => "STOPPED_ELSEWHERE",
             Self::FirstInCohort { .. } => "NO_ROLLBACK_TARGET",
             Self::Unordered(_) => "VERSION_UNORDERED",
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",

@@ -14,7 +14,7 @@ pub enum Refusal {
     Invalid(#[from] Invalid),
     #[error("{0} does not exist")]
     NotFound(ObjectRef),
-    #[error("product {0} already exists; omit --new-product")]
+    #[error("product {0} already exists, and the request sets new_product")]
     ProductExists(ProductId),
     #[error(
         "bundle {0} already exists and {1}; nothing was changed. Use a new version{advice}",
@@ -31,6 +31,8 @@ pub enum Refusal {
     Disabled(ReleaseId),
     #[error("{0} is paused, so no targets were added; see `tidegate rollout status {0}`")]
     Paused(ReleaseId),
+    #[error("release {release} cannot promote: {why}")]
+    Unfinished { release: ReleaseId, why: String },
     #[error(
         "{version} is below {higher}: as the latest release of cohort {cohort}, it would keep devices from getting that one. \
          Nothing was changed. Either\n  \
@@ -73,7 +75,7 @@ impl Refusal {
             Self::ProductExists(_) | Self::BundleExists(..) | Self::IdTaken(_) | Self::Withdrawn(_) | Self::Disabled(_) => {
                 Code::AlreadyExists
             }
-            Self::Paused(_) => Code::IllegalTransition,
+            Self::Paused(_) | Self::Unfinished { .. } => Code::IllegalTransition,
             Self::BelowHigher { .. } => Code::GraphInvalid,
             Self::LatestConstrained { .. } => Code::LatestConstrained,
         };

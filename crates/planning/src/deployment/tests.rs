@@ -3,6 +3,7 @@
 
 mod boards_and_promotion;
 mod going_back;
+mod refusals;
 mod warnings;
 
 use tidegate_controller::KnownDevice;
@@ -355,6 +356,7 @@ fn a_promoted_release_stays_gated() {
         for env in ["test", "beta"] {
             cluster.deploy(NewRelease { cohort: CohortId::new("beta").ok(), stages: None, ..to("2.0.0", env) });
         }
+        cluster.transition("web-beta-2.0.0", Verb::Complete);
         if is_planned {
             assert_eq!(cluster.deploy(step("web-beta-2.0.0", promote())).release.as_str(), "stable-2.0.0");
         } else {
@@ -373,6 +375,7 @@ fn deploying_a_promoted_version_acts_on_the_promoted_release() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.apply(BETA);
     cluster.deploy(to("2.0.0", "beta"));
+    cluster.transition("web-beta-2.0.0", Verb::Complete);
     cluster.deploy(step("web-beta-2.0.0", promote()));
     let published = cluster.deploy(new("2.0.0"));
     assert_eq!((published.release.as_str(), published.action), ("stable-2.0.0", Action::Publish));
@@ -392,6 +395,7 @@ fn a_promotion_keeps_the_stages_of_a_default_policy_and_adds_what_they_lack() {
         let mut cluster = Cluster::with_versions(&["1.0.0"]);
         cluster.apply(&format!("[{BETA}, {{kind: cohort, id: stable, product: web, default_policy: {{stages: [{default}]}}}}]"));
         cluster.deploy(to("2.0.0", "beta"));
+        cluster.transition("web-beta-2.0.0", Verb::Complete);
         cluster.deploy(step("web-beta-2.0.0", promote()));
         let stages = cluster.stages("stable-2.0.0");
         assert_eq!(Vec::from_iter(stages.iter().map(|stage| (&*stage.name, stage.gate.as_ref().unwrap().manual))), expected);
@@ -403,6 +407,7 @@ fn a_promotion_needs_no_flag_for_its_version_or_for_an_id_that_another_product_h
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.apply(BETA);
     cluster.deploy(to("2.0.0", "beta"));
+    cluster.transition("web-beta-2.0.0", Verb::Complete);
     cluster.deploy(NewRelease { product: ProductId::new("stable").unwrap(), ..new("2.0.0") });
     let verb = Verb::Promote { to: CohortId::new("stable").unwrap(), new_id: None, keep_version: false };
     assert_eq!(cluster.deploy(step("web-beta-2.0.0", verb)).release.as_str(), "web-stable-2.0.0");

@@ -58,6 +58,7 @@ impl Selection {
             others.retain(|it| !named.contains(it) && !is_copy(it) && self.require_own_environment(catalog, it).is_ok());
             named.extend(others.into_iter().filter(|it| target_named(catalog, it, to).is_ok_and(|target| target != it.id)));
         }
+        named.iter().try_for_each(|release| self.require_scope(catalog, release, to))?;
         Ok(named)
     }
 
@@ -122,7 +123,7 @@ impl Selection {
     }
 }
 
-fn is_copy(release: &Release) -> bool {
+pub(super) fn is_copy(release: &Release) -> bool {
     release.id.as_str().ends_with(&format!("@{}", release.cohort))
 }
 

@@ -1,32 +1,30 @@
-//! Decides what a pause stops, and what a resume continues, if the latest releases of several cohorts match.
+//! Decides what a resume continues, and finds the rollbacks that a pause leaves in effect.
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, abridged, board, version_of, withdrawal};
+use tidegate_model::{Catalog, Invalid, Release, RolloutState, Timestamp, abridged, board, version_of, withdrawal};
 
 use super::{Found, Selection};
 
 const NAMED_MAX: usize = 10;
 
 impl Selection {
-    /// The releases that a pause names, and the others that match but stay on offer.
-    pub fn to_pause<'c>(
-        &self,
-        catalog: &'c Catalog,
-        board: Option<&str>,
-    ) -> Result<(Vec<&'c Release>, Vec<&'c Release>), Invalid> {
-        match self.find(catalog, board, Some(RolloutState::Active))? {
-            Found { releases: all, ambiguity: Some(choose) } if self.cohort.is_none() && self.environment.is_none() => {
-                let open = Some(in_progress(catalog, &all)).filter(|open| !open.is_empty()).ok_or(choose)?;
-                Ok((open.clone(), super::boards::to_pause(all).into_iter().filter(|it| !open.contains(it)).collect()))
-            }
-            found => Ok((found.unambiguous()?, Vec::new())),
+    /// The releases that a resume continues. Without a version, that includes those in its scope that one pause has stopped with them.
+    pub fn to_resume<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Vec<&'c Release>, Invalid> {
+        let mut named = self.newest_paused(catalog, board)?;
+        if self.version.is_none() {
+            let newest = self.find(catalog, board, Some(RolloutState::Paused))?.releases;
+            let mut others = Vec::from_iter(self.in_scope(catalog, board, &newest));
+            let times = BTreeSet::from_iter(named.iter().filter_map(|it| paused_at(it)));
+            others.retain(|it| !named.contains(it) && paused_at(it).is_some_and(|at| times.contains(&at)));
+            named.extend(others);
         }
+        Ok(named)
     }
 
     /// The releases that a resume names. Of several cohorts, these are the paused ones, unless the operator must choose among them.
     /// By default, a release that is being rolled back stands for its target, if an operator has paused that.
-    pub fn to_resume<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Vec<&'c Release>, Invalid> {
+    fn newest_paused<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Vec<&'c Release>, Invalid> {
         let or_target = |release: &'c Release| {
             let target = release.rollout.revert_to.as_ref().and_then(|id| Some(&catalog.releases().get(id)?.body));
             let is_interrupted = |it: &&Release| it.rollout.state == RolloutState::Paused && !it.rollout.gate_failed;
@@ -43,7 +41,8 @@ impl Selection {
                 paused.retain(|it| it.rollout.state == RolloutState::Paused);
                 let own = BTreeSet::from_iter(paused.iter().map(|it| &it.cohort));
                 let parents = BTreeSet::from_iter(own.iter().map(|it| board::without_board(catalog, &self.product, it)));
-                if parents.len() <= 1 && own.len() == paused.len() {
+                let is_one_pause = paused.iter().all(|it| paused_at(it).is_some() && paused_at(it) == paused_at(paused[0]));
+                if is_one_pause || parents.len() <= 1 && own.len() == paused.len() {
                     return Ok(paused);
                 }
                 let names = abridged(paused.iter().map(|it| format!("{} in cohort {}", it.id, it.cohort)), NAMED_MAX);
@@ -55,24 +54,9 @@ impl Selection {
     }
 }
 
-/// The releases that a pause stops without asking; none if the operator must choose.
-///
-/// A stop must not wait for a choice, so these are all that are in progress. An older version is not if it has passed its last gate,
-/// or if devices are being rolled back to it.
-fn in_progress<'r>(catalog: &Catalog, found: &[&'r Release]) -> Vec<&'r Release> {
-    let uploaded = |release: &Release| catalog.bundles().get(&release.bundle).map(|bundle| bundle.created);
-    let newest = found.iter().copied().map(uploaded).max().flatten();
-    let is_in_progress = |it: &&Release| {
-        matches!(it.rollout.state, RolloutState::Active | RolloutState::Paused)
-            && (uploaded(it) == newest || it.rollout.stage_state != StageState::Passed && returning_to(catalog, it).is_none())
-    };
-    let open = Vec::from_iter(found.iter().copied().filter(is_in_progress));
-    let offered = Vec::from_iter(found.iter().copied().filter(|it| it.rollout.state != RolloutState::RolledBack));
-    match offered[..] {
-        // The other cohorts have withdrawn this version already.
-        [last] if found.iter().all(|it| it.bundle == last.bundle) => offered,
-        _ => open,
-    }
+/// When an operator paused the release. All releases of one command have the same time.
+fn paused_at(Release { rollout, .. }: &Release) -> Option<Timestamp> {
+    rollout.paused_at.filter(|_| rollout.state == RolloutState::Paused && !rollout.gate_failed)
 }
 
 /// The latest release of a cohort, if its devices are sent back to this release or to a copy of it.

@@ -129,6 +129,7 @@ oneof! {
         Enable,
         Clear("clear": Clear { device }),
         Promote("promote": Promote { to, new_id, keep_version }),
+        Acknowledge,
     }
 }
 

@@ -5751,6 +5751,9 @@ pub struct DeployRequest {
     /// With `dry_run`: accept files that the caller has yet to sign.
     #[prost(bool, tag = "5")]
     pub assume_signed: bool,
+    /// Continue although the version has failed elsewhere. Without it, such a request is refused with GATE_NOT_ACKNOWLEDGED.
+    #[prost(bool, tag = "6")]
+    pub acknowledge: bool,
 }
 /// A version to roll out. Product, version and artifacts are enough for a staged, gated rollout. Repeating a request changes nothing,
 /// and repeating it with another selector widens the rollout. Most fields match the flags of `tidegate deploy`.

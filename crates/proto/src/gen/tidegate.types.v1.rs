@@ -2063,7 +2063,7 @@ pub struct Transition {
     pub reason: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(
         oneof = "transition::Verb",
-        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"
+        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
     )]
     pub verb: ::core::option::Option<transition::Verb>,
 }
@@ -2095,6 +2095,9 @@ pub mod transition {
         Clear(super::Clear),
         #[prost(message, tag = "22")]
         Promote(super::Promote),
+        /// Lets the other commands of its batch offer the release's version to more devices, although it has failed. It changes nothing.
+        #[prost(message, tag = "23")]
+        Acknowledge(super::Unit),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

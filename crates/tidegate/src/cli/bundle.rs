@@ -154,6 +154,8 @@ pub struct Deploy {
     pub supersede: bool,
     #[command(flatten)]
     pub terms: super::release::Terms,
+    #[command(flatten)]
+    pub known_failure: super::Acknowledge,
     /// Exit with 5 if the rollout has not finished after this time, e.g. 2h; by default there is no timeout
     #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]
     pub max_wait: Option<String>,

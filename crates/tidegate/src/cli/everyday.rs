@@ -29,6 +29,8 @@ pub struct Promote {
     #[arg(long, conflicts_with_all = ["full", "supersede"])]
     pub insert_unphased: bool,
     #[command(flatten)]
+    pub known_failure: super::Acknowledge,
+    #[command(flatten)]
     pub yes: Yes,
 }
 

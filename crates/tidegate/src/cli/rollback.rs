@@ -43,7 +43,7 @@ impl Which {
 pub struct Resume {
     #[command(flatten)]
     pub which: Which,
-    /// Acknowledge a failed gate
+    /// Continue although this version has failed, here or elsewhere
     #[arg(long)]
     pub acknowledge: bool,
     #[command(flatten)]

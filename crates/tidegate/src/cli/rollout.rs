@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::{RequestId, Yes};
+use super::{Acknowledge, RequestId, Yes};
 
 #[derive(Debug, Subcommand)]
 pub enum Rollout {
@@ -21,6 +21,8 @@ pub enum Rollout {
         #[arg(long)]
         insert_unphased: bool,
         #[command(flatten)]
+        known_failure: Acknowledge,
+        #[command(flatten)]
         repeat: IfNeeded,
     },
     /// Pause exactly one release: stop offering it until it is resumed
@@ -36,7 +38,7 @@ pub enum Rollout {
         on: TransitionArgs,
         #[command(flatten)]
         yes: Yes,
-        /// Acknowledge a failed gate
+        /// Continue although this version has failed, here or elsewhere
         #[arg(long)]
         acknowledge: bool,
         #[command(flatten)]
@@ -64,6 +66,8 @@ pub enum Rollout {
         #[command(flatten)]
         on: TransitionArgs,
         #[command(flatten)]
+        known_failure: Acknowledge,
+        #[command(flatten)]
         yes: Yes,
         #[command(flatten)]
         repeat: IfNeeded,
@@ -72,6 +76,8 @@ pub enum Rollout {
     Advance {
         #[command(flatten)]
         on: TransitionArgs,
+        #[command(flatten)]
+        known_failure: Acknowledge,
         #[command(flatten)]
         yes: Yes,
         /// Advance only this domain
@@ -85,6 +91,8 @@ pub enum Rollout {
         /// Admit another seventh of the devices after each such period, e.g. 1d
         #[arg(long, value_name = "DURATION")]
         bake: String,
+        #[command(flatten)]
+        known_failure: Acknowledge,
         #[command(flatten)]
         request: RequestId,
     },
@@ -102,7 +110,12 @@ pub enum Rollout {
     /// Disable a release: stop offering it, whatever its rollout state
     Disable(TransitionArgs),
     /// Enable a disabled release
-    Enable(TransitionArgs),
+    Enable {
+        #[command(flatten)]
+        on: TransitionArgs,
+        #[command(flatten)]
+        known_failure: Acknowledge,
+    },
     /// Delete a draft release
     Discard(TransitionArgs),
     /// Reset a device's failed attempts to install a release
@@ -171,7 +184,7 @@ impl Rollout {
             Outcomes { release, .. } | Replay { release, .. } => Some(release),
             Publish { on, .. } | Pause { on, .. } | Resume { on, .. } | Withdraw { on, .. } => Some(&on.release),
             Complete { on, .. } | Advance { on, .. } | Approve { on, .. } | Clear { on, .. } => Some(&on.release),
-            Disable(on) | Enable(on) | Discard(on) => Some(&on.release),
+            Disable(on) | Enable { on, .. } | Discard(on) => Some(&on.release),
         }
     }
 }

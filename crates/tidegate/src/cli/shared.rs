@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use tidegate_machine::known_failure;
+use tidegate_model::Command;
 
 const CONNECTION: &str = "Connection options";
 
@@ -58,6 +60,21 @@ pub struct Yes {
     /// Skip the confirmation before offering a release to all devices; implied without a terminal
     #[arg(short = 'y', long)]
     pub yes: bool,
+}
+
+/// For commands that offer a version to more devices.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub struct Acknowledge {
+    /// Continue although this version has failed its gate, lost devices or been rolled back elsewhere
+    #[arg(long)]
+    pub acknowledge: bool,
+}
+
+impl Acknowledge {
+    /// The command, with an acknowledgement if the flag is set.
+    pub fn add_to(self, command: Command) -> Command {
+        if self.acknowledge { known_failure::acknowledged(command) } else { command }
+    }
 }
 
 /// Idempotency key of a write.

@@ -4,6 +4,7 @@ use tidegate_client::{Client, Run};
 use tidegate_model::{CohortId, Command, Delete, Document, Hold, HoldSpec, ObjectKind, ObjectRef, Product, ProductId, Spec};
 use tidegate_planning::holds;
 use tidegate_planning::local_time::Zone;
+use tidegate_planning::unfreeze::{self, Unfreeze};
 
 use super::apply;
 use crate::cli::Output;
@@ -34,7 +35,8 @@ pub async fn freeze(client: &Client, output: Output, Freeze { scope, until, reas
 pub async fn unfreeze(client: &Client, output: Output, scope: &Scope) -> Outcome {
     let (product, cohort) = resolve(client, scope).await?;
     let all: Vec<Hold> = lookup::list(client, ObjectKind::Hold, Some(&product)).await?;
-    let (own, others): (Vec<_>, Vec<_>) = all.iter().partition(|hold| holds::is_freeze_of(hold, cohort.as_ref()));
+    let Unfreeze { ended: own, remaining } =
+        unfreeze::plan(&all, &product, cohort.as_ref(), time::now()).map_err(Failure::usage)?;
     let delete = |hold: &&Hold| Command::Delete(Delete { object: ObjectRef::Hold(hold.id.clone()), expected_version: None });
     if own.is_empty() {
         note("there is no such freeze; nothing was changed");
@@ -45,7 +47,7 @@ pub async fn unfreeze(client: &Client, output: Output, scope: &Scope) -> Outcome
     own.iter()
         .filter(|hold| !hold.reason.is_empty())
         .for_each(|hold| note(format!("{} was set because: {}", hold.id, hold.reason)));
-    for hold in others.iter().filter(|hold| hold.kind == tidegate_model::HoldKind::Freeze && hold.is_in_force(time::now())) {
+    for hold in remaining {
         note(format!("warning: a freeze of {} remains; to end it: tidegate delete hold {}", holds::audience(hold), hold.id));
     }
     Ok(())

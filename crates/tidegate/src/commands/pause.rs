@@ -1,75 +1,70 @@
-//! `pause` and `resume`: the commands of `rollout` for a product's newest release. Repeating them changes nothing.
+//! `pause` and `resume`, for the releases of a product. Repeating them changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_client::{Client, Run};
+use tidegate_machine::Code;
 use tidegate_machine::limits::BATCH_MAX;
-use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, board, policy_of, version_of};
+use tidegate_model::{Command, Release, RolloutState, Transition, Verb, board};
 use tidegate_planning::plural;
 use tidegate_planning::promotion::is_promotable;
-use tidegate_planning::rollback::{boards, cohorts};
+use tidegate_planning::rollback::{Pause, boards, cohorts};
 
 use super::backup::abridged;
 use super::rollout::{render, rollout};
 use super::{apply, which};
 use crate::cli::rollback::{Resume, Which};
 use crate::cli::rollout::IfNeeded;
-use crate::cli::{Output, Rollout, TransitionArgs};
+use crate::cli::{Acknowledge, Output, Rollout, TransitionArgs};
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
+/// A gate or another operator may stop one of the releases first, which fails the write for all of them.
+const ATTEMPTS_MAX: usize = 5;
+
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (selection, catalog) = which::read(client, which).await?;
-    let (paused, others) = selection.to_pause(&catalog, which.board.as_deref()).map_err(Failure::usage)?;
-    let cohort_of = |it: &Release| board::without_board(&catalog, &it.product, &it.cohort).clone();
-    if paused.len() > 1 && paused.iter().any(|it| cohort_of(it) != it.cohort) {
-        match &boards::to_pause(paused.iter().copied())[..] {
-            [] => note_unchanged(&paused),
-            live => transition_all(client, output, which, live, (|_| vec![Verb::Pause], "paused")).await?,
+    let (mut which, mut attempts) = (which.clone(), 1);
+    loop {
+        match pause_once(client, output, &which).await {
+            Err(Failure::Refused(message))
+                if message.starts_with(Code::IllegalTransition.as_str()) && attempts < ATTEMPTS_MAX => {}
+            outcome => return outcome,
         }
-    } else {
-        for release in &paused {
-            let mut on = transition_args(which, release);
-            on.request.request_id.take_if(|_| paused.len() > 1);
-            rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
-        }
+        // The rejection has used up the request ID.
+        (which.request.request_id, attempts) = (None, attempts + 1);
     }
-    warn_of_others(&catalog, &paused);
-    let is_meant = |it: &&Release| selection.version.is_none() && selection.cohort.iter().all(|own| *own == cohort_of(it));
-    let named = paused.iter().filter_map(|it| Some(&catalog.releases().get(it.rollout.revert_to.as_ref()?)?.body));
-    let targets = cohorts::targets(&catalog).filter(is_meant).chain(named).filter(|it| is_promotable(it) && !paused.contains(it));
-    for flags in BTreeSet::from_iter(targets.map(|it| cohorts::flags(&catalog, it))) {
-        note(format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
-    }
-    let flags = [("version", &which.number), ("board", &which.board)];
-    let scope = String::from_iter(flags.iter().filter_map(|(flag, value)| Some(format!(" --{flag} {}", value.as_ref()?))));
-    for cohort in BTreeSet::from_iter(others.iter().map(|it| cohort_of(it))) {
-        let ids = abridged(&Vec::from_iter(others.iter().filter(|it| cohort_of(it) == cohort).map(|it| &it.id)));
-        note(format!("still on offer: {ids}; to stop that too: tidegate pause {} --cohort {cohort}{scope}", selection.product));
-    }
-    Ok(())
 }
 
-/// Names the older versions that a pause does not stop, and the rollbacks that it does.
-fn warn_of_others(catalog: &Catalog, paused: &[&Release]) {
-    let is_beside = |it: &&Release| !paused.contains(it) && paused.iter().any(|own| it.cohort == own.cohort);
-    let is_behind = |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &policy_of(catalog, &it.id));
-    let behind = catalog.releases().values().map(|stored| &stored.body).filter(is_behind).filter(is_beside);
-    // The releases of all boards share one version.
-    let has_boards = paused.len() > 1 && paused.iter().any(|it| board::split(catalog, &it.product, &it.cohort).is_some());
-    let name = |it: &Release| version_of(catalog, it).filter(|_| has_boards).map_or(it.id.to_string(), ToString::to_string);
-    for name in BTreeSet::from_iter(behind.map(name)) {
-        note(format!(
-            "warning: {name} is still rolling out; to stop it too: tidegate pause {} --version {name}",
-            paused[0].product
-        ));
+async fn pause_once(client: &Client, output: Output, which: &Which) -> Outcome {
+    let (selection, catalog) = which::read(client, which).await?;
+    let Pause { releases: paused, ways_back } = selection.to_pause(&catalog, which.board.as_deref()).map_err(Failure::usage)?;
+    let cohort_of = |it: &Release| board::without_board(&catalog, &it.product, &it.cohort).clone();
+    match (&paused[..], &boards::to_pause(paused.iter().copied())[..]) {
+        ([one], _) | (_, [one]) => {
+            let (on, repeat) = (transition_args(which, one), IfNeeded { if_needed: true });
+            rollout(client, output, &Rollout::Pause { on, repeat }).await?;
+        }
+        (_, []) => note_unchanged(&paused),
+        (_, live) => {
+            transition_all(client, output, which, live, (|_| vec![Verb::Pause], "paused"), Acknowledge::default()).await?
+        }
     }
     let (returning, targets): (Vec<_>, Vec<_>) =
-        paused.iter().filter_map(|it| Some((&cohorts::returning_to(catalog, it)?.id, &it.id))).unzip();
+        paused.iter().filter_map(|it| Some((&cohorts::returning_to(&catalog, it)?.id, &it.id))).unzip();
     if !returning.is_empty() {
         note(format!("warning: the rollback of {} waits until you resume {}", abridged(&returning), abridged(&targets)));
     }
+    let is_meant = |it: &&Release| selection.version.is_none() && selection.cohort.iter().all(|own| *own == cohort_of(it));
+    let named = paused.iter().filter_map(|it| Some(&catalog.releases().get(it.rollout.revert_to.as_ref()?)?.body));
+    let targets = cohorts::targets(&catalog).filter(is_meant).chain(named).filter(|it| is_promotable(it) && !paused.contains(it));
+    let in_effect = BTreeSet::from_iter(targets.map(|it| cohorts::flags(&catalog, it)));
+    for flags in &in_effect {
+        note(format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
+    }
+    for flags in BTreeSet::from_iter(ways_back.iter().map(|it| cohorts::flags(&catalog, it))).difference(&in_effect) {
+        note(format!("the version that a rollback leads to stays on offer; to stop that too: tidegate pause {flags}"));
+    }
+    Ok(())
 }
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
@@ -94,7 +89,7 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
             note_unchanged(&named);
             return Ok(());
         }
-        _ => return transition_all(client, output, which, &resumed, (steps, "resumed")).await,
+        _ => return transition_all(client, output, which, &resumed, (steps, "resumed"), Acknowledge::default()).await,
     };
     let (on, repeat) = (transition_args(which, release), IfNeeded { if_needed: true });
     if release.rollout.state == RolloutState::RolledBack {
@@ -112,21 +107,24 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
     rollout(client, output, &Rollout::Resume { on, yes: yes.clone(), acknowledge: *acknowledge, repeat }).await
 }
 
-/// Changes the rollouts of many boards, in few writes.
+/// Changes many rollouts, in few writes.
 pub async fn transition_all(
     client: &Client,
     output: Output,
     which: &Which,
     releases: &[&Release],
     (steps, done): (impl Fn(&Release) -> Vec<Verb>, &str),
+    known_failure: Acknowledge,
 ) -> Outcome {
     let commands = Vec::from_iter(releases.iter().flat_map(|it| {
         let step =
             |verb| Command::Transition(Transition { reason: which.reason.clone(), ..Transition::new(it.id.clone(), verb) });
         steps(it).into_iter().map(step)
     }));
-    for batch in commands.chunks(BATCH_MAX) {
-        apply::report(output, &client.batch(batch, &client.request_id(), Run::Commit).await?, false);
+    // One place is for the acknowledgement.
+    for batch in commands.chunks(BATCH_MAX - 1) {
+        let batch = known_failure.add_to(Command::Batch(batch.to_vec()));
+        apply::report(output, &client.batch(batch.parts(), &client.request_id(), Run::Commit).await?, false);
     }
     note(format!("{done} {}", plural(releases.len(), "rollout")));
     Ok(())

@@ -17,7 +17,6 @@ use super::release::{boards, operation};
 use super::rollout::{ramp, reach_summary, rollout};
 use super::{apply, pause, which};
 use crate::cli::everyday::Promote;
-use crate::cli::rollback::Which;
 use crate::cli::rollout::IfNeeded;
 use crate::cli::{Output, RequestId, Rollout};
 use crate::confirm;
@@ -32,7 +31,7 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
 }
 
 /// `--full`. Boards that are stopped stay so.
-async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &Promote) -> Outcome {
+async fn complete(client: &Client, output: Output, Promote { which, yes, known_failure, .. }: &Promote) -> Outcome {
     let (selection, catalog) = which::read(client, which).await?;
     let releases = selection.find(&catalog, which.board.as_deref(), None).and_then(Found::unambiguous).map_err(Failure::usage)?;
     let planned = releases.iter().map(|it| Ok((&it.id, promotion::to_all(&catalog, it, which.env.as_deref())?)));
@@ -42,7 +41,7 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
         && steps(one) == [Verb::Complete]
     {
         let (on, repeat) = (pause::transition_args(which, one), IfNeeded { if_needed: true });
-        return rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat }).await;
+        return rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat, known_failure: *known_failure }).await;
     }
     check_stopped(&releases)?;
     let live = releases.iter().copied().filter(|it| promotion::is_promotable(it));
@@ -56,7 +55,7 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
         confirm::ask(&format!("Skip the remaining stages of {}, and offer it to {devices}?", plural(active.len(), "rollout")))?;
     }
     let done = if active.iter().all(|it| steps(it) == [Verb::Complete]) { "completed" } else { "opened the last stage of" };
-    pause::transition_all(client, output, which, &active, (steps, done)).await
+    pause::transition_all(client, output, which, &active, (steps, done), *known_failure).await
 }
 
 /// Fails if all releases are stopped, and otherwise warns of those that are.
@@ -79,20 +78,17 @@ async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promo
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref()).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
     check_stopped(&releases)?;
-    let unproven = Vec::from_iter(releases.iter().filter(|it| promotion::is_unproven(&catalog, it)).map(|it| &it.id));
-    if !unproven.is_empty() {
-        note(format!("warning: the gates of {} have not passed yet", abridged(&unproven)));
-    }
     let has_boards = catalog.products().get(&selection.product).is_some_and(|product| product.body.has(Feature::Boards));
     if has_boards || to.contains('=') || *insert_unphased {
         let request = if *insert_unphased { promotion::insertion } else { promotion::deployment };
         let wanted = request(&catalog, &releases, to).map_err(crate::flags::invalid_release)?;
         for request in boards::requests(&NewRelease { supersede: *supersede, ..wanted }) {
-            run(client, output, &request.into(), arguments).await?;
+            run(client, output, &request.into(), &releases, arguments).await?;
         }
-    } else if let Some(draft) = draft(client, &catalog, releases[0], to, which).await? {
+    } else if let Some(draft) = draft(client, &catalog, releases[0], to, arguments).await? {
         let publish = Transition::new(draft, Verb::Publish { supersede: *supersede, insert_unphased: false });
-        run(client, output, &Intent::Transition(Transition { reason: which.reason.clone(), ..publish }), arguments).await?;
+        run(client, output, &Intent::Transition(Transition { reason: which.reason.clone(), ..publish }), &releases, arguments)
+            .await?;
     }
     note(format!("follow it with `tidegate status {}`", selection.product));
     Ok(())
@@ -122,7 +118,13 @@ fn without_target(catalog: &Catalog, to: Option<&CohortId>) -> Catalog {
 }
 
 /// Finds or creates the copy in the target cohort; `None` if that is published already.
-async fn draft(client: &Client, catalog: &Catalog, source: &Release, to: &str, which: &Which) -> Outcome<Option<ReleaseId>> {
+async fn draft(
+    client: &Client,
+    catalog: &Catalog,
+    source: &Release,
+    to: &str,
+    arguments: &Promote,
+) -> Outcome<Option<ReleaseId>> {
     let to = CohortId::new(to).map_err(Failure::flag("--to"))?;
     match catalog.releases().values().map(|stored| &stored.body).find(|it| it.cohort == to && it.bundle == source.bundle) {
         Some(copy) if !copy.linked => return Ok(Some(copy.id.clone())),
@@ -139,14 +141,20 @@ async fn draft(client: &Client, catalog: &Catalog, source: &Release, to: &str, w
         source.id.clone(),
         Verb::Promote { new_id: promotion::release_id(catalog, source, &to), to, keep_version: true },
     );
-    let intent = Intent::Transition(Transition { reason: which.reason.clone(), ..copy });
-    let done = operation::commit(client, &intent, &RequestId { request_id: None }).await?.map_err(operation::failure)?;
+    let intent = Intent::Transition(Transition { reason: arguments.which.reason.clone(), ..copy });
+    let done = operation::commit(client, &intent, &RequestId { request_id: None }, arguments.known_failure)
+        .await?
+        .map_err(operation::failure)?;
     done.print_notices(&[]);
     Ok(Some(ReleaseId::new(&done.plan.release).map_err(anyhow::Error::new)?))
 }
 
-async fn run(client: &Client, output: Output, intent: &Intent, arguments: &Promote) -> Outcome {
-    let preview = operation::preview(client, intent, false).await?;
+async fn run(client: &Client, output: Output, intent: &Intent, sources: &[&Release], arguments: &Promote) -> Outcome {
+    let preview = operation::preview(client, intent, false, arguments.known_failure).await?;
+    // A promotion that has widened its own source can be repeated.
+    if preview.plan.action() != DeployAction::Keep {
+        promotion::require_finished(sources).map_err(|refusal| Failure::Refused(format!("{}: {refusal}", refusal.code())))?;
+    }
     preview.print_notices(&[]);
     let is_one_new = preview.plan.boards.is_empty() && preview.plan.action() != DeployAction::Keep;
     if is_one_new {
@@ -157,7 +165,9 @@ async fn run(client: &Client, output: Output, intent: &Intent, arguments: &Promo
         preview.confirm()?;
     }
     // Each step is found again when the command is repeated, so it needs no request ID.
-    let done = operation::commit(client, intent, &RequestId { request_id: None }).await?.map_err(operation::failure)?;
+    let done = operation::commit(client, intent, &RequestId { request_id: None }, arguments.known_failure)
+        .await?
+        .map_err(operation::failure)?;
     done.print_notices(&preview.plan.notices);
     if output == Output::Table && done.written.objects.iter().all(|it| it.effect == Effect::Unchanged) {
         note("it is promoted already; nothing was changed");

@@ -146,7 +146,8 @@ impl Job<'_> {
     async fn run(&mut self, mut wanted: NewRelease) -> Outcome<Created> {
         let Self { client, output, arguments, attempt, .. } = *self;
         // The dry run refuses a release before its files are signed and uploaded.
-        let mut preview = operation::preview(client, &wanted.clone().into(), arguments.signing.sign.is_some()).await?;
+        let mut preview =
+            operation::preview(client, &wanted.clone().into(), arguments.signing.sign.is_some(), arguments.known_failure).await?;
         let (is_kept, is_one) = (preview.plan.action() == DeployAction::Keep, preview.plan.boards.is_empty());
         preview.plan.notices.retain(|it| it.code == BOARD_SKIPPED || self.shown.iter().all(|shown| shown.code != it.code));
         if attempt == Attempt::First {
@@ -175,7 +176,8 @@ impl Job<'_> {
             wanted.artifacts = std::mem::take(&mut bundle.artifacts);
         }
         let request = cli::RequestId { request_id: arguments.request.request_id.as_ref().map(|id| numbered(id, &wanted)) };
-        let done = operation::commit(client, &wanted.into(), &request).await?.map_err(operation::failure)?;
+        let done =
+            operation::commit(client, &wanted.into(), &request, arguments.known_failure).await?.map_err(operation::failure)?;
         if !is_one {
             apply::warn(&done.written);
             return Created::of(done);

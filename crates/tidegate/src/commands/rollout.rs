@@ -30,7 +30,7 @@ use super::outcomes::outcomes;
 use super::release::operation;
 use super::replay::replay;
 use crate::cli::rollout::IfNeeded;
-use crate::cli::{self, Output, Rollout, TransitionArgs};
+use crate::cli::{self, Acknowledge, Output, Rollout, TransitionArgs};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, note, number, percentage, print, text};
@@ -56,7 +56,9 @@ async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome
         Rollout::Wait { release, until, max_wait } => {
             return wait(client, output, &id(release)?, until, max_wait.as_deref()).await;
         }
-        Rollout::Ramp { release, bake, request } => return ramp::ramp(client, output, &id(release)?, bake, request).await,
+        Rollout::Ramp { release, bake, request, known_failure } => {
+            return ramp::ramp(client, output, &id(release)?, bake, request, *known_failure).await;
+        }
         Rollout::Withdraw { on, revert: true, .. } => return revert(client, output, on).await,
         Rollout::Replay { release, policy } => return replay(client, output, &id(release)?, policy.as_deref()).await,
         Rollout::Publish { on, supersede, insert_unphased, .. } => {
@@ -77,7 +79,7 @@ async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome
             (on, Verb::Approve { by, device })
         }
         Rollout::Disable(on) => (on, Verb::Disable),
-        Rollout::Enable(on) => (on, Verb::Enable),
+        Rollout::Enable { on, .. } => (on, Verb::Enable),
         Rollout::Discard(on) => (on, Verb::Discard),
         Rollout::Clear { on, device } => {
             let device = DeviceKey::new(device).map_err(Failure::flag("--device"))?;
@@ -92,9 +94,9 @@ async fn change(client: &Client, output: Output, command: &Rollout, on: &Transit
     let (release, reason) = (id(&on.release)?, on.reason.clone());
     let transition = Transition { release, expected_version: on.expected_version, reason, verb };
     if !is_confirmed(command) && confirm::is_interactive() {
-        confirm_full_exposure(client, &transition).await?;
+        confirm_full_exposure(client, &transition, known_failure_of(command)).await?;
     }
-    match submit(client, &transition, &on.request).await? {
+    match submit(client, &transition, &on.request, known_failure_of(command)).await? {
         Ok(moved) => announce(client, output, &transition, &moved).await,
         Err(error) if let (Some((repeat, done)), "ILLEGAL_TRANSITION") = (states_if_needed(command), error.code()) => {
             let (release, moved) = current(client, &transition.release).await?;
@@ -161,16 +163,39 @@ async fn describe_revert(client: &Client, release: &ReleaseId) {
 }
 
 /// Publishes with the release operation, and sends other verbs as they are. The inner error is the cluster's.
-async fn submit(client: &Client, transition: &Transition, request: &cli::RequestId) -> Outcome<Result<Moved, Error>> {
-    if !matches!(transition.verb, Verb::Publish { .. }) {
-        return Ok(client.transition(transition, &request_id(client, request)?).await.map_err(flags::with_flag_names));
+async fn submit(
+    client: &Client,
+    transition: &Transition,
+    request: &cli::RequestId,
+    known_failure: Acknowledge,
+) -> Outcome<Result<Moved, Error>> {
+    let moved = |written: Written, state| {
+        let own = written.objects.iter().find(|outcome| outcome.object == ObjectRef::Release(transition.release.clone()));
+        Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(state), written }
+    };
+    let result = if matches!(transition.verb, Verb::Publish { .. }) {
+        let planned = operation::commit(client, &Intent::Transition(transition.clone()), request, known_failure).await?;
+        planned.inspect(|planned| planned.print_notices(&[])).map(|planned| moved(planned.written, RolloutState::Active))
+    } else if known_failure.acknowledge {
+        let command = known_failure.add_to(Command::Transition(transition.clone()));
+        match client.batch(command.parts(), &request_id(client, request)?, Run::Commit).await {
+            Ok(written) => Ok(moved(written, lookup::release(client, &transition.release).await?.rollout.state)),
+            Err(error) => Err(error),
+        }
+    } else {
+        client.transition(transition, &request_id(client, request)?).await
+    };
+    Ok(result.map_err(flags::with_flag_names))
+}
+
+fn known_failure_of(command: &Rollout) -> Acknowledge {
+    match command {
+        Rollout::Publish { known_failure, .. }
+        | Rollout::Advance { known_failure, .. }
+        | Rollout::Complete { known_failure, .. }
+        | Rollout::Enable { known_failure, .. } => *known_failure,
+        _ => Acknowledge::default(), // `resume` has it in its verb, and the others offer nothing.
     }
-    let planned = operation::commit(client, &Intent::Transition(transition.clone()), request).await?;
-    Ok(planned.map_err(flags::with_flag_names).map(|planned| {
-        planned.print_notices(&[]);
-        let own = planned.written.objects.iter().find(|outcome| outcome.object == ObjectRef::Release(transition.release.clone()));
-        Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(RolloutState::Active), written: planned.written }
-    }))
 }
 
 /// Prints the result of a transition, and what to do next.
@@ -215,7 +240,7 @@ async fn revert(client: &Client, output: Output, on: &TransitionArgs) -> Outcome
         if is_withdrawn {
             note(format!("{} is already withdrawn, so no device is offered it", release.id));
         }
-        let moved = submit(client, &transition, &on.request).await??;
+        let moved = submit(client, &transition, &on.request, Acknowledge::default()).await??;
         if lacks_target { report(output, &release.id, &moved, None) } else { announce(client, output, &transition, &moved).await }
     }
     let (code, why) = match target {
@@ -265,7 +290,7 @@ fn is_confirmed(command: &Rollout) -> bool {
 }
 
 /// Prompts if the transition admits all devices. It is not pinned to the revision read here, so that retries stay identical.
-async fn confirm_full_exposure(client: &Client, transition: &Transition) -> Outcome {
+async fn confirm_full_exposure(client: &Client, transition: &Transition, known_failure: Acknowledge) -> Outcome {
     let status = match client.rollout_status(&transition.release, Consistency::Linearizable).await {
         Ok(read) => read.value,
         Err(Error::Refused(_)) => return Ok(()), // The transition will fail with a more specific error.
@@ -273,7 +298,7 @@ async fn confirm_full_exposure(client: &Client, transition: &Transition) -> Outc
     };
     let view = view(&status)?;
     let (catalog, _) = lookup::catalog(client, &view.release.product).await?;
-    let impact = Impact::of_command(&catalog, Command::Transition(transition.clone()), view.as_of);
+    let impact = Impact::of_command(&catalog, known_failure.add_to(Command::Transition(transition.clone())), view.as_of);
     let Some(prompt) = reach::confirmation(&view, &impact) else { return Ok(()) };
     if let Some(held) = status.progress.as_ref().and_then(|progress| progress.held.as_ref()) {
         note(format!("warning: {} is held in {}", transition.release, held.message));

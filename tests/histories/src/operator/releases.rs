@@ -1,5 +1,6 @@
 //! The requests that publish a release.
 
+use tidegate_machine::Code;
 use tidegate_model::{Artifact, CohortId, Command, MaxUnavailable, Transition, Verb};
 use tidegate_planning::deployment::{Intent, NewRelease, Notice, Plan};
 use tidegate_planning::staging::parse_selector;
@@ -8,7 +9,7 @@ use crate::cluster::{product, release_id};
 use crate::device::{BOARDS, Version};
 use crate::history::{Build, Env, Feature, MAX_UNAVAILABLE, Ring, Which};
 use crate::journal::Released;
-use crate::oracle::Verdict;
+use crate::oracle::{Property, Verdict};
 use crate::setup::{self, BAKE};
 use crate::world::World;
 
@@ -55,7 +56,11 @@ impl World<'_> {
             } else {
                 self.plan(name, &Intent::Transition(transition)).and_then(|plan| plan.command)
             };
-            if !command.map_or(Ok(false), |command| self.request(name, release, command))? {
+            let Some(command) = command else { return Ok(()) };
+            if name == "promote" {
+                self.judge_promotion(&source, &command)?;
+            }
+            if !self.offer(name, release, (&id, version), command)? {
                 return Ok(());
             }
         }
@@ -67,7 +72,7 @@ impl World<'_> {
         let Deployment { ring, to, version, build, supersede } = deployment;
         self.builds.insert(version, build.quality);
         let to = Vec::from_iter(to.map(|env| format!("env={}", env.name())));
-        let intent = Intent::Release(Box::new(NewRelease {
+        let mut wanted = NewRelease {
             cohort: (ring != Ring::Stable).then(|| cohort_id(ring)),
             selector: parse_selector(&to).expect("a valid selector"),
             bake: Some(BAKE),
@@ -76,14 +81,26 @@ impl World<'_> {
                 .ok()
                 .filter(|_| self.history.has(Feature::Limits)),
             ..NewRelease::new(product(), &version.to_string(), self.files(build))
-        }));
+        };
+        if self.cluster.plan(&wanted.clone().into()).is_err_and(|refusal| refusal.to_string().contains("would miss")) {
+            let is_split = self.oracle.journal.releases.iter().any(|it| it.cohort != it.ring.name());
+            Property::Scope.require(is_split && to.is_empty(), || format!("{version} is refused, but misses no environment"))?;
+            self.done("refuse to miss an environment", &version.to_string());
+            wanted.cohort = Some(cohort_id(ring));
+        }
+        let intent = Intent::from(wanted);
         let Some(plan) = self.plan(name, &intent) else { return Ok(()) };
         let Some(command) = plan.command.clone() else { return Ok(()) };
         let previewed = self.cluster.preview(&intent, &plan);
         let details = format!("{} to {} ({:?})", plan.release, to.first().map_or("all", String::as_str), build.quality);
-        if !self.request(name, &details, command)? {
+        if supersede && self.try_out(&command) == Err(Code::IllegalTransition) {
+            self.done("refuse to supersede", &details);
+        }
+        let before = self.probe_fleet();
+        if !self.offer(name, &details, (plan.release.as_str(), version), command)? {
             return Ok(());
         }
+        deployment.to.map_or(Ok(()), |to| self.judge_scope(plan.release.as_str(), to, &before))?;
         if self.history.has(Feature::Limits) && self.oracle.journal.release(plan.release.as_str()).is_none() {
             self.capacity.note_limit(plan.release.as_str(), self.now);
         }

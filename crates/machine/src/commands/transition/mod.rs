@@ -23,10 +23,10 @@ use tidegate_model::{
 use crate::commands::delete;
 use crate::commands::stage_change;
 use crate::edit::Edit;
-use crate::follows;
 use crate::lifecycle::{Action, Step, step_of};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
+use crate::{follows, known_failure};
 
 pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Cause> {
     let name = ObjectRef::Release(transition.release.clone());
@@ -57,12 +57,14 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
         Verb::Enable => set_disabled(edit, &request, Action::Enable, false),
         Verb::Clear { device } => clear(edit, &request, device),
         Verb::Promote { to, new_id, keep_version } => promote::promote(edit, &request, to, new_id.as_ref(), *keep_version),
+        Verb::Acknowledge => request.allow(Action::Acknowledge).map(drop),
     }
 }
 
 /// Publishes a draft whose trigger has fired. A refusal writes nothing.
 pub(super) fn auto_publish(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
     let release = edit.release(release).ok_or_else(|| Cause::NotFound { object: ObjectRef::Release(release.clone()) })?;
+    known_failure::check_trigger(edit, &release.body)?;
     publish::publish(edit, &TransitionRequest { release, reason: String::new() }, false, false)
 }
 

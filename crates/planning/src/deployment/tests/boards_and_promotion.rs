@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn image(version: &str, board: &str, built_at: u32) -> NewRelease {
+pub(super) fn image(version: &str, board: &str, built_at: u32) -> NewRelease {
     let mut image = file("a");
     image.set_parameter("board", board);
     image.set_parameter("built_at", &built_at.to_string());
@@ -45,6 +45,7 @@ fn a_promotion_keeps_the_pace_and_the_limits_of_its_source() {
             let mut cluster = Cluster::with_versions(&["1.0.0"]);
             cluster.apply(BETA);
             let id = cluster.deploy(source.clone()).release;
+            cluster.transition(id.as_str(), Verb::Complete);
             let release = cluster.catalog().releases()[&id].body.clone();
             let again = crate::promotion::deployment(cluster.catalog(), &[&release], "stable").unwrap();
             let promoted = cluster.deploy(if is_copy { step(id.as_str(), promote()) } else { again.into() }).release;
@@ -53,7 +54,7 @@ fn a_promotion_keeps_the_pace_and_the_limits_of_its_source() {
     }
 }
 
-fn with_boards(jobs: &[(&str, &str)]) -> Cluster {
+pub(super) fn with_boards(jobs: &[(&str, &str)]) -> Cluster {
     let mut cluster = Cluster::with_versions(&[]);
     cluster.apply(
         "{kind: product, id: web, default_cohort: stable, allow_unregistered: true, version_scheme: natural, per_board: true}",
@@ -76,8 +77,8 @@ fn a_late_job_does_not_make_its_version_the_newest() {
     let cluster = with_boards(&[("1.1.0", "pi"), ("1.2.0", "pi"), ("1.1.0", "gw")]);
     let all =
         crate::rollback::Selection { product: ProductId::new("web").unwrap(), environment: None, cohort: None, version: None };
-    let paused = all.to_pause(cluster.catalog(), None).unwrap().0;
-    assert_eq!(Vec::from_iter(paused.iter().map(|it| it.id.as_str())), ["web-1.1.0:gw", "web-1.2.0:pi"]);
+    let paused = all.to_pause(cluster.catalog(), None).unwrap().releases;
+    assert_eq!(Vec::from_iter(paused.iter().map(|it| it.id.as_str())), ["web-1.1.0:gw", "web-1.1.0:pi", "web-1.2.0:pi"]);
     assert!(all.resolve_boards(cluster.catalog(), None).unwrap_err().rule.contains("--version"));
 }
 
@@ -91,19 +92,8 @@ fn a_pause_of_several_cohorts_includes_one_that_has_the_version_twice() {
     }
     let (product, version) = (ProductId::new("web").unwrap(), Some("1.1.0".to_owned()));
     let all = crate::rollback::Selection { product, environment: None, cohort: None, version };
-    let (paused, others) = all.to_pause(cluster.catalog(), None).unwrap();
-    assert_eq!(Vec::from_iter(paused.iter().chain(&others).map(|it| it.id.as_str())), ["web-1.1.0:pi", "one", "two"]);
-}
-
-#[test]
-fn a_board_that_joins_a_stopped_version_gets_a_warning() {
-    let mut cluster = with_boards(&[("1.1.0", "pi")]);
-    let warns = |cluster: &Cluster| {
-        cluster.plan(image("1.1.0", "gw", 1)).unwrap().notices.iter().any(|it| it.code() == "STOPPED_ELSEWHERE")
-    };
-    assert!(!warns(&cluster));
-    cluster.transition("web-1.1.0:pi", Verb::Pause);
-    assert!(warns(&cluster));
+    let paused = all.to_pause(cluster.catalog(), None).unwrap().releases;
+    assert_eq!(Vec::from_iter(paused.iter().map(|it| it.id.as_str())), ["one", "two", "web-1.1.0:pi"]);
 }
 
 #[test]

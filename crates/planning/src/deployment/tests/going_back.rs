@@ -67,25 +67,6 @@ fn devices_that_a_revert_does_not_reach_stay_blocked_targets_of_a_hotfix() {
 }
 
 #[test]
-fn a_widened_release_is_rolled_back_by_the_environment_that_it_reached_last() {
-    use crate::rollback::{Options, Selection, plan};
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    let notices = |cluster: &Cluster, env: &str| {
-        let (catalog, environment) = (cluster.catalog(), Some(env.to_owned()));
-        let selection =
-            Selection { product: ProductId::new("web").unwrap(), environment: environment.clone(), cohort: None, version: None };
-        let release = selection.resolve(catalog).ok()?;
-        Some(plan(catalog, release, &Options { environment, ..Options::default() }).notices.concat())
-    };
-    cluster.deploy(to("2.0.0", "test"));
-    cluster.deploy(to("2.0.0", "prod"));
-    assert!(notices(&cluster, "prod").is_some() && notices(&cluster, "test").is_some(), "only test has it so far");
-    cluster.transition("web-2.0.0", ADVANCE);
-    assert!(notices(&cluster, "prod").unwrap().contains("withdrawn from its other targets too"));
-    assert_eq!([notices(&cluster, "test"), notices(&cluster, "staging")], [None, None]);
-}
-
-#[test]
 fn a_new_cohort_does_not_start_with_a_recalled_release() {
     let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
     cluster.apply("{kind: bundle, id: web-2.0.0, product: web, version: 2.0.0, recalled: true}");

@@ -76,20 +76,6 @@ fn resuming_warns_if_an_advance_has_ended_the_pacing() {
 }
 
 #[test]
-fn deploying_warns_if_the_devices_of_another_environment_are_silent_on_the_bundle() {
-    use tidegate_model::{ControllerStep, Held, HeldCause, StepAction};
-    for cause in [HeldCause::NoDevices, HeldCause::NoReports] {
-        let (mut cluster, release) = (Cluster::with_split(), ReleaseId::new("web-prod-3.0.0").unwrap());
-        let step = StepAction::SetHeld(Some(Held { cause, message: "held".to_owned() }));
-        let expected_version = cluster.catalog().releases()[&release].version;
-        cluster.run(Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step })).unwrap();
-        let (before, plan) = (cluster.catalog().clone(), cluster.deploy(to("3.0.0", "test")));
-        let warnings = Publications::of(&plan.command.unwrap(), &before).warnings(&types::Outcome::default(), cluster.catalog());
-        assert_eq!(warnings.contains(&Warning::StoppedElsewhere(plan.release, release)), cause == HeldCause::NoReports);
-    }
-}
-
-#[test]
 fn each_advance_of_the_built_in_policy_has_its_own_warning() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let release = cluster.deploy(new("2.0.0")).release;

@@ -10,6 +10,7 @@ use tidegate_planning::deployment::{Intent, wire};
 use tidegate_planning::plural;
 
 use super::targets::COUNT_TIMEOUT;
+use crate::cli::Acknowledge;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
@@ -29,9 +30,9 @@ pub struct Planned {
 pub type Called = Outcome<Result<Planned, Error>>;
 
 /// Makes a dry run. It waits a limited time for the counts of a large fleet.
-pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool) -> Outcome<Planned> {
+pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool, known_failure: Acknowledge) -> Outcome<Planned> {
     let (mut request, started) = (wire::request(intent), Instant::now());
-    (request.dry_run, request.assume_signed) = (true, assume_signed);
+    (request.dry_run, request.assume_signed, request.acknowledge) = (true, assume_signed, known_failure.acknowledge);
     loop {
         let planned = call(client, intent, &request, &client.request_id()).await.map_err(failure)?;
         if planned.plan.preview.as_ref().is_none_or(|preview| !preview.is_partial) || started.elapsed() > COUNT_TIMEOUT {
@@ -42,8 +43,9 @@ pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool) -> O
 }
 
 /// Applies an intent. A new release is planned again after a concurrent write, unless the user chose the request id.
-pub async fn commit(client: &Client, intent: &Intent, id: &cli::RequestId) -> Called {
-    let (request, may_retry) = (wire::request(intent), id.request_id.is_none() && matches!(intent, Intent::Release(_)));
+pub async fn commit(client: &Client, intent: &Intent, id: &cli::RequestId, known_failure: Acknowledge) -> Called {
+    let (mut request, may_retry) = (wire::request(intent), id.request_id.is_none() && matches!(intent, Intent::Release(_)));
+    request.acknowledge = known_failure.acknowledge;
     let mut result = call(client, intent, &request, &request_id(client, id)?).await;
     for _ in 0..REPLANS_MAX {
         if !may_retry || !result.as_ref().is_err_and(|error| error.code() == "CONFLICT") {

@@ -9,7 +9,7 @@ use tidegate_model::{
 use tidegate_planning::{RolloutView, time_based};
 
 use super::{REACH_TIMEOUT, reach_summary, view};
-use crate::cli::{Output, RequestId};
+use crate::cli::{Acknowledge, Output, RequestId};
 use crate::commands::apply;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
@@ -20,7 +20,14 @@ use crate::{lookup, time};
 const SUGGESTED_INTERVAL: Span = Span::from_days(1);
 
 /// Replaces the stages that have not opened with a ramp. An active rollout advances to it in the same write.
-pub async fn ramp(client: &Client, output: Output, release: &ReleaseId, bake: &str, request: &RequestId) -> Outcome {
+pub async fn ramp(
+    client: &Client,
+    output: Output,
+    release: &ReleaseId,
+    bake: &str,
+    request: &RequestId,
+    known_failure: Acknowledge,
+) -> Outcome {
     let ramp = time_based::policy(time::duration("--bake", bake)?, Selector::default()).map_err(Failure::flag("--bake"))?;
     let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
     let view = view(&status)?;
@@ -37,7 +44,8 @@ pub async fn ramp(client: &Client, output: Output, release: &ReleaseId, bake: &s
         let (reason, verb) = (Some("switched to a time-based ramp".to_owned()), Verb::Advance { domain: None });
         commands.push(Command::Transition(Transition { release: release.clone(), expected_version: None, reason, verb }));
     }
-    apply::report(output, &client.batch(&commands, &request_id(client, request)?, Run::Commit).await?, false);
+    let command = known_failure.add_to(Command::Batch(commands));
+    apply::report(output, &client.batch(command.parts(), &request_id(client, request)?, Run::Commit).await?, false);
     if is_active {
         note(reach_summary(client, release).await);
     }

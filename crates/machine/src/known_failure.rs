@@ -1,0 +1,145 @@
+//! Keeps a version that has failed on some devices from others, unless the command acknowledges the failure.
+
+use tidegate_model::{
+    Bundle, Catalog, Command, Feature, ObjectRef, Policy, Release, ReleaseId, Spec, Stage, Transition, Urgency, Verb, withdrawal,
+};
+
+use crate::edit::Edit;
+use crate::rejection::{Cause, Code};
+use crate::settings::SAFE_DEFAULTS;
+
+/// The command with an acknowledgement of the failures of its version. One that names no release stays as it is.
+#[must_use]
+pub fn acknowledged(command: Command) -> Command {
+    let named = |part: &Command| match part {
+        Command::Transition(transition) => Some(transition.release.clone()),
+        Command::Apply(documents) => documents.iter().rev().find_map(|document| match &document.spec {
+            Spec::Release(release) => Some(release.id.clone()),
+            Spec::Policy(policy) => Some(policy.release.clone()),
+            _ => None, // No other kind publishes or widens a release.
+        }),
+        _ => None, // Likewise.
+    };
+    let Some(release) = command.parts().iter().rev().find_map(named) else { return command };
+    Command::Batch([command.parts(), &[Command::Transition(Transition::new(release, Verb::Acknowledge))]].concat())
+}
+
+/// Fails if the command, which `edit` has executed, offers a failed version to more devices without acknowledging that.
+pub(crate) fn check(edit: &Edit, command: &Command) -> Result<(), Cause> {
+    let (mut offers, mut accepted) = (Vec::new(), Vec::new());
+    for part in command.parts() {
+        match part {
+            Command::Transition(Transition { release, verb, .. }) => match verb {
+                Verb::Acknowledge | Verb::Resume { acknowledge: true } => accepted.push(release),
+                Verb::Publish { .. } | Verb::Promote { .. } => offers.push(Offer::ToOthers(release)),
+                Verb::Advance { .. } | Verb::Complete | Verb::Resume { .. } => offers.push(Offer::ToOwnTargets(release)),
+                Verb::Enable if was_disabled(edit.before(), release) => offers.push(Offer::ToOwnTargets(release)),
+                Verb::Enable | Verb::Pause | Verb::Withdraw { .. } | Verb::Disable | Verb::Discard => {}
+                Verb::Approve { .. } | Verb::Clear { .. } => {}
+            },
+            Command::Apply(documents) => offers.extend(documents.iter().filter_map(|document| of_spec(edit, &document.spec))),
+            _ => {} // No other command publishes or widens a release.
+        }
+    }
+    require_none(edit, &offers, &accepted)
+}
+
+/// Fails if the trigger of a draft would publish a failed version. A follower's copy shares the fate of its origin instead.
+pub(crate) fn check_trigger(edit: &Edit, draft: &Release) -> Result<(), Cause> {
+    if is_copy(edit, draft) { Ok(()) } else { require_none(edit, &[Offer::ToOthers(&draft.id)], &[]) }
+}
+
+/// A release that reaches more devices.
+enum Offer<'a> {
+    /// It reaches those that it was meant for. Its own gate is the operator's to override.
+    ToOwnTargets(&'a ReleaseId),
+    /// Its version gains targets.
+    ToOthers(&'a ReleaseId),
+}
+
+fn of_spec<'a>(edit: &Edit, spec: &'a Spec) -> Option<Offer<'a>> {
+    let published = |id| edit.before().releases().get(id).map(|stored| &stored.body).filter(|release| release.linked);
+    match spec {
+        Spec::Release(spec) => {
+            let after = edit.release(&spec.id).filter(|release| release.body.linked)?;
+            match published(&spec.id) {
+                None => (!is_copy(edit, &after.body)).then_some(Offer::ToOthers(&spec.id)),
+                Some(before) => {
+                    let is_more_urgent = before.urgency != after.body.urgency && after.body.urgency != Urgency::Normal;
+                    (is_more_urgent || before.disabled && !after.body.disabled).then_some(Offer::ToOwnTargets(&spec.id))
+                }
+            }
+        }
+        Spec::Policy(Policy { release, .. }) => {
+            let before = tidegate_model::policy_of(edit.before(), &published(release)?.id);
+            let after = edit.policy(release)?;
+            let is_same = |(old, new): (&Stage, &Stage)| (&old.selector, &old.exposure) == (&new.selector, &new.exposure);
+            if after.body.stages.len() > before.stages.len() {
+                Some(Offer::ToOthers(release))
+            } else {
+                (!before.stages.iter().zip(&after.body.stages).all(is_same)).then_some(Offer::ToOwnTargets(release))
+            }
+        }
+        _ => None, // No other kind publishes or widens a release.
+    }
+}
+
+fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> Result<(), Cause> {
+    if offers.is_empty() || edit.settings.cluster_version < SAFE_DEFAULTS {
+        return Ok(());
+    }
+    let bundle_of = |id: &ReleaseId| edit.bundle(&edit.release(id)?.body.bundle);
+    let accepted = Vec::from_iter(accepted.iter().filter_map(|id| bundle_of(id)));
+    let offers = Vec::from_iter(offers.iter().filter_map(|offer| {
+        let (Offer::ToOwnTargets(id) | Offer::ToOthers(id)) = offer;
+        Some((offer, *id, bundle_of(id)?))
+    }));
+    let catalog = edit.before();
+    for failed in catalog.releases().values().map(|stored| &stored.body) {
+        let Some((failure, bundle)) = failure_of(failed).and_then(|it| Some((it, catalog.bundles().get(&failed.bundle)?))) else {
+            continue;
+        };
+        let is_failed = |other: &Bundle| is_same_version(catalog, &bundle.body, other);
+        let is_own = |offer: &Offer<'_>| matches!(offer, Offer::ToOwnTargets(id) if **id == failed.id);
+        if let Some((_, id, _)) = offers.iter().find(|(offer, _, bundle)| is_failed(&bundle.body) && !is_own(offer))
+            && !accepted.iter().any(|bundle| is_failed(&bundle.body))
+        {
+            let rule = format!(
+                "its version has failed: {0} {failure}. Nothing was changed; see `tidegate rollout status {0}`. \
+                 If the version is not the cause, repeat the command with --acknowledge",
+                failed.id
+            );
+            return Err(Cause::guard(Code::GateNotAcknowledged, ObjectRef::Release((*id).clone()), rule));
+        }
+    }
+    Ok(())
+}
+
+/// How the release has failed. A rollback counts, because it ends the hold or precedes the verdict that would.
+fn failure_of(Release { rollout, .. }: &Release) -> Option<&'static str> {
+    if rollout.gate_failed {
+        Some("was stopped by its gate")
+    } else if rollout.held().is_some_and(|held| held.is_for_silence()) {
+        Some("is held, because its devices have gone silent")
+    } else {
+        withdrawal::rollback_since(rollout).map(|_| "was rolled back")
+    }
+}
+
+/// Each board has its own bundle of a version.
+fn is_same_version(catalog: &Catalog, one: &Bundle, other: &Bundle) -> bool {
+    one.id == other.id
+        || one.version.is_some()
+            && (&one.product, &one.version) == (&other.product, &other.version)
+            && catalog.products().get(&one.product).is_some_and(|product| product.body.has(Feature::Boards))
+}
+
+fn was_disabled(catalog: &Catalog, id: &ReleaseId) -> bool {
+    catalog.releases().get(id).is_some_and(|stored| stored.body.linked && stored.body.disabled)
+}
+
+fn is_copy(edit: &Edit, release: &Release) -> bool {
+    let origin = release.id.as_str().strip_suffix(&format!("@{}", release.cohort));
+    let origin = origin.and_then(|id| edit.before().releases().get(id));
+    origin.is_some_and(|origin| origin.body.linked && origin.body.bundle == release.bundle)
+}

@@ -1,0 +1,270 @@
+//! A known failure stops a version, and a command stays in its scope.
+
+use tidegate_machine::known_failure::acknowledged;
+use tidegate_model::{ControllerStep, Evidence, Held, HeldCause, RolloutState, StepAction};
+
+use super::*;
+use crate::rollback::Selection;
+
+const REFUSED: &str = "GATE_NOT_ACKNOWLEDGED";
+
+fn selection(env: Option<&str>, cohort: Option<&str>) -> Selection {
+    let (product, cohort) = (ProductId::new("web").unwrap(), cohort.map(|id| CohortId::new(id).unwrap()));
+    Selection { product, environment: env.map(str::to_owned), cohort, version: None }
+}
+
+fn transition(release: &str, verb: Verb) -> Command {
+    Command::Transition(Transition { reason: Some("test".to_owned()), ..Transition::new(ReleaseId::new(release).unwrap(), verb) })
+}
+
+fn ids<'r>(releases: &[&'r Release]) -> Vec<&'r str> {
+    releases.iter().map(|it| it.id.as_str()).collect()
+}
+
+fn failure() -> StepAction {
+    StepAction::Fail { domain: None, reason: "GATE_FAILED".to_owned(), evidence: Evidence::default() }
+}
+
+fn hold(cause: HeldCause, message: &str) -> StepAction {
+    StepAction::SetHeld(Some(Held { cause, message: message.to_owned() }))
+}
+
+impl Cluster {
+    fn steer(&mut self, release: &str, step: StepAction) {
+        let (release, expected_version) = (ReleaseId::new(release).unwrap(), self.catalog().releases()[release].version);
+        self.run(Command::ControllerStep(ControllerStep { release, expected_version, step })).unwrap();
+    }
+
+    fn body(&self, release: &str) -> &Release {
+        &self.catalog().releases()[release].body
+    }
+
+    fn command(&self, intent: impl Into<Intent>) -> Command {
+        self.plan(intent).unwrap().command.unwrap()
+    }
+
+    #[track_caller]
+    fn assert_refuses(&mut self, command: Command, text: &str) {
+        let before = self.catalog().clone();
+        let refusal = self.run(command).unwrap_err();
+        assert!(refusal.contains(text), "{refusal}");
+        assert!(*self.catalog() == before);
+    }
+
+    #[track_caller]
+    fn assert_needs_acknowledgement(&mut self, command: Command) {
+        self.assert_refuses(command.clone(), REFUSED);
+        self.run(acknowledged(command)).unwrap();
+    }
+}
+
+#[test]
+fn a_version_that_has_failed_in_one_environment_is_refused_in_another() {
+    for (step, is_refused) in [
+        (failure(), true),
+        (hold(HeldCause::NoReports, "silent"), true),
+        (hold(HeldCause::NoReports, &format!("no data{}web-prod-3.0.0`", Held::CHECK_QUERY)), false),
+        (hold(HeldCause::NoDevices, "empty"), false),
+    ] {
+        let mut cluster = Cluster::with_split();
+        cluster.steer("web-prod-3.0.0", step);
+        let command = cluster.command(to("3.0.0", "test"));
+        if is_refused {
+            cluster.assert_needs_acknowledgement(command)
+        } else {
+            cluster.run(command).unwrap()
+        }
+        assert_eq!(cluster.offers()[0], "3.0.0");
+        cluster.deploy(to("4.0.0", "test"));
+    }
+}
+
+#[test]
+fn a_rollback_keeps_a_version_refused_although_it_ends_the_hold() {
+    let mut cluster = Cluster::with_split();
+    cluster.steer("web-prod-3.0.0", hold(HeldCause::NoReports, "silent"));
+    let rollback = crate::rollback::plan(cluster.catalog(), cluster.body("web-prod-3.0.0"), &Default::default());
+    cluster.run(rollback.command.unwrap()).unwrap();
+    cluster.assert_needs_acknowledgement(cluster.command(to("3.0.0", "test")));
+}
+
+#[test]
+fn a_failure_that_a_resume_has_acknowledged_refuses_nothing() {
+    let mut cluster = Cluster::with_split();
+    cluster.steer("web-prod-3.0.0", failure());
+    cluster.transition("web-prod-3.0.0", Verb::Resume { acknowledge: true });
+    cluster.deploy(to("3.0.0", "test"));
+}
+
+#[test]
+fn every_way_of_offering_a_failed_version_needs_an_acknowledgement() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.apply(BETA);
+    cluster.apply("[{kind: cohort, id: lab, product: web}, {kind: cohort, id: old, product: web}]");
+    cluster.deploy(to("2.0.0", "beta"));
+    cluster.deploy(NewRelease { draft: true, ..to("2.0.0", "test") });
+    cluster.steer("web-beta-2.0.0", failure());
+
+    cluster.assert_needs_acknowledgement(transition("web-2.0.0", PUBLISH));
+    cluster.assert_needs_acknowledgement(cluster.command(to("2.0.0", "prod")));
+    cluster.assert_needs_acknowledgement(transition("web-2.0.0", ADVANCE));
+    cluster.transition("web-2.0.0", Verb::Pause);
+    cluster.assert_needs_acknowledgement(transition("web-2.0.0", Verb::Resume { acknowledge: false }));
+    cluster.transition("web-2.0.0", Verb::Disable);
+    cluster.assert_needs_acknowledgement(transition("web-2.0.0", Verb::Enable));
+    let spec = ReleaseSpec::of(cluster.body("web-2.0.0"));
+    let apply = |spec| Command::Apply(vec![Document { spec: Spec::Release(Box::new(spec)), expected_version: None }]);
+    cluster.assert_needs_acknowledgement(apply(ReleaseSpec { urgency: Urgency::Critical, ..spec.clone() }));
+    cluster.assert_needs_acknowledgement(transition("web-2.0.0", Verb::Complete));
+    let promote = Verb::Promote { to: CohortId::new("lab").unwrap(), new_id: None, keep_version: true };
+    cluster.assert_needs_acknowledgement(transition("web-2.0.0", promote));
+    let (id, cohort) = (ReleaseId::new("adopted").unwrap(), CohortId::new("old").unwrap());
+    cluster.assert_needs_acknowledgement(apply(ReleaseSpec { id, cohort, adopt: true, previous: [].into(), ..spec }));
+}
+
+#[test]
+fn a_trigger_does_not_publish_a_failed_version() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.apply(BETA);
+    cluster.deploy(to("2.0.0", "beta"));
+    cluster.steer("web-beta-2.0.0", failure());
+    cluster.apply(
+        "[{kind: release, id: later, product: web, cohort: stable, bundle: web-2.0.0, version: 2.0.0},
+          {kind: policy, release: later, trigger: {after: web-1.0.0}}]",
+    );
+    cluster.steer("web-1.0.0", StepAction::Fire);
+    let rollout = &cluster.body("later").rollout;
+    assert_eq!((rollout.state, rollout.flag.as_deref()), (RolloutState::Draft, Some(REFUSED)));
+}
+
+#[test]
+fn a_rollout_whose_devices_are_silent_gains_no_targets_but_can_be_advanced() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(to("2.0.0", "test"));
+    cluster.steer("web-2.0.0", hold(HeldCause::NoReports, "silent"));
+    cluster.assert_refuses(cluster.command(to("2.0.0", "prod")), REFUSED);
+    cluster.transition("web-2.0.0", ADVANCE);
+}
+
+#[test]
+fn a_board_joins_a_failed_version_only_with_an_acknowledgement() {
+    use super::boards_and_promotion::{image, with_boards};
+    let mut cluster = with_boards(&[("1.1.0", "pi")]);
+    cluster.steer("web-1.1.0:pi", failure());
+    cluster.assert_needs_acknowledgement(cluster.command(image("1.1.0", "gw", 1)));
+    cluster.deploy(image("1.2.0", "gw", 1));
+}
+
+#[test]
+fn only_a_release_that_has_passed_or_completed_is_promoted() {
+    for finish in [ADVANCE, Verb::Complete] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        cluster.apply(BETA);
+        cluster.deploy(to("2.0.0", "beta"));
+        cluster.assert_refuses(acknowledged(transition("web-beta-2.0.0", promote())), "has not passed its last stage");
+        assert!(crate::promotion::require_finished(&[cluster.body("web-beta-2.0.0")]).is_err());
+        cluster.transition("web-beta-2.0.0", finish);
+        assert_eq!(crate::promotion::require_finished(&[cluster.body("web-beta-2.0.0")]), Ok(()));
+        cluster.transition("web-beta-2.0.0", promote());
+    }
+}
+
+#[test]
+fn a_pause_stops_every_unfinished_version_and_a_resume_continues_them() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.apply(BETA);
+    cluster.deploy(to("1.5.0", "beta"));
+    cluster.transition("web-beta-1.5.0", Verb::Complete);
+    for version in ["2.0.0", "3.0.0"] {
+        cluster.deploy(NewRelease { cohort: CohortId::new("stable").ok(), ..new(version) });
+    }
+    let all = ["web-2.0.0", "web-3.0.0", "web-beta-1.5.0"];
+    let paused = |selection: Selection| ids(&selection.to_pause(cluster.catalog(), None).unwrap().releases).join(" ");
+    assert_eq!(paused(selection(None, None)), all.join(" "));
+    assert_eq!(paused(selection(None, Some("stable"))), "web-2.0.0 web-3.0.0");
+    assert_eq!(paused(selection(Some("beta"), None)), "web-beta-1.5.0");
+    assert_eq!(paused(Selection { version: Some("2.0.0".to_owned()), ..selection(None, None) }), "web-2.0.0");
+
+    cluster.run(Command::Batch(all.map(|id| transition(id, Verb::Pause)).into())).unwrap();
+    let resumed = |selection: Selection| ids(&selection.to_resume(cluster.catalog(), None).unwrap()).join(" ");
+    assert_eq!(resumed(selection(None, None)), "web-3.0.0 web-beta-1.5.0 web-2.0.0");
+    assert_eq!(resumed(selection(None, Some("stable"))), "web-3.0.0 web-2.0.0");
+}
+
+#[test]
+fn a_resume_leaves_what_an_earlier_pause_has_stopped() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    ["2.0.0", "3.0.0"].into_iter().for_each(|version| _ = cluster.deploy(new(version)));
+    cluster.transition("web-2.0.0", Verb::Pause);
+    cluster.run_at(transition("web-3.0.0", Verb::Pause), NOW.plus(Span::from_secs(1))).unwrap();
+    assert_eq!(ids(&selection(None, None).to_resume(cluster.catalog(), None).unwrap()), ["web-3.0.0"]);
+}
+
+#[test]
+fn a_pause_leaves_the_way_back_on_offer() {
+    let cluster = Cluster::with_split();
+    let pause = selection(None, None).to_pause(cluster.catalog(), None).unwrap();
+    assert_eq!((ids(&pause.releases), ids(&pause.ways_back)), (vec!["web-prod-3.0.0"], vec!["web-2.0.0"]));
+}
+
+#[test]
+fn an_environment_is_rolled_back_only_if_no_other_has_its_release() {
+    let is_allowed = |cluster: &Cluster, env| selection(Some(env), None).resolve_rollback(cluster.catalog(), None).is_ok();
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(to("2.0.0", "test"));
+    assert_eq!(["test", "prod"].map(|env| is_allowed(&cluster, env)), [true, false]);
+    cluster.deploy(to("2.0.0", "prod"));
+    assert_eq!(["test", "prod"].map(|env| is_allowed(&cluster, env)), [false, false]);
+    cluster.steer("web-2.0.0", failure());
+    assert_eq!(["test", "prod"].map(|env| is_allowed(&cluster, env)), [true, false], "it never reaches prod");
+    cluster.transition("web-2.0.0", Verb::Resume { acknowledge: true });
+    cluster.transition("web-2.0.0", ADVANCE);
+    assert_eq!(["test", "prod"].map(|env| is_allowed(&cluster, env)), [false, false]);
+    assert!(selection(None, None).resolve_rollback(cluster.catalog(), None).is_ok());
+}
+
+#[test]
+fn a_rollback_takes_no_copy_or_earlier_release_from_another_environment() {
+    let cluster = Cluster::with_split();
+    let refusal = selection(None, Some("stable")).resolve_rollback(cluster.catalog(), None).unwrap_err();
+    assert!(refusal.rule.contains("web-2.0.0@prod is for other environments"), "{refusal}");
+    assert!(selection(Some("prod"), None).resolve_rollback(cluster.catalog(), Some("1.0.0")).is_ok());
+
+    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
+    cluster.deploy(to("3.0.0", "test"));
+    let is_allowed = |to| selection(Some("test"), None).resolve_rollback(cluster.catalog(), Some(to)).is_ok();
+    assert_eq!(["2.0.0", "1.0.0"].map(is_allowed), [true, false]);
+}
+
+#[test]
+fn a_fix_supersedes_a_shared_release_once_the_other_environments_have_left_it() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(to("2.0.0", "test"));
+    cluster.transition("web-2.0.0", ADVANCE);
+    cluster.deploy(to("2.0.0", "prod"));
+    cluster.steer("web-2.0.0", failure());
+    let fix = NewRelease { supersede: true, ..to("2.0.1", "prod") };
+    cluster.assert_refuses(cluster.command(fix.clone()), "web-2.0.0 is for other environments too");
+    cluster.deploy(to("2.0.1", "test"));
+    cluster.deploy(fix);
+    assert_eq!(cluster.offers(), ["2.0.1", "2.0.1", "1.0.0"]);
+}
+
+#[test]
+fn a_deployment_that_would_miss_an_environment_is_refused() {
+    let mut cluster = Cluster::with_split();
+    let in_stable = NewRelease { cohort: CohortId::new("stable").ok(), ..new("4.0.0") };
+    let with = |text: &str| NewRelease { selector: parse_selector(&[text.to_owned()]).unwrap(), ..new("4.0.0") };
+    for (wanted, is_refused) in [
+        (new("4.0.0"), true),
+        (with("region=eu"), true),
+        (with("env=test,env=prod"), true),
+        (with("env=test,env=dev"), false),
+        (in_stable, false),
+    ] {
+        let planned = cluster.plan(wanted.clone());
+        assert_eq!(planned.is_err_and(|it| it.to_string().contains("--to env=prod")), is_refused, "{wanted:?}");
+    }
+    cluster.deploy(to("4.0.0", "prod"));
+    cluster.deploy(new("4.0.0"));
+}

@@ -12,8 +12,7 @@ use crate::settings::SAFE_DEFAULTS;
 pub fn unfinished(Release { id, rollout, .. }: &Release) -> Option<String> {
     (!rollout.was_completed && rollout.stage_state != StageState::Passed).then(|| {
         format!(
-            "it has not passed its last stage. Wait for that with `tidegate rollout wait {id}`, or pass the stage by hand with \
-             `tidegate rollout advance {id} --reason TEXT`"
+            "it has not passed its last stage. Wait for that, or pass each by hand: tidegate rollout advance {id} --reason TEXT"
         )
     })
 }

@@ -20,6 +20,15 @@ pub enum Credential {
         #[arg(long, value_name = "FILE")]
         secret_file: PathBuf,
     },
+    /// Create one token for all devices of a product, for updaters such as SWUpdate and Mender
+    Share {
+        /// Product
+        #[arg(long)]
+        product: String,
+        /// The new private file for the token. An earlier shared token stops working
+        #[arg(long, value_name = "FILE")]
+        secret_file: PathBuf,
+    },
     /// Delete the enrolment token of a batch; enrolled devices keep their credentials
     Close(Batch),
     /// Accept the credentials that a key signs, or the certificates that a CA issues, e.g. that of a factory

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use futures_util::future::join_all;
-use tidegate_client::{Client, Consistency};
+use tidegate_client::{Client, Consistency, Run};
 use tidegate_machine::limits::REVOCATIONS_MAX;
 use tidegate_model::{
-    BatchId, DeviceKey, Enrolment, IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId, PublicKey,
+    BatchId, DeviceKey, Digest, Document, Enrolment, IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId,
+    PublicKey, Spec,
 };
 use tidegate_platform::{OsRandom, Random as _, csv};
 use tidegate_signing::{Claims, SigningKey, parse_public_key};
@@ -38,6 +39,7 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
             note(format!("start new devices with: tidegate-agent --enrol-token-file {}", secret_file.display()));
             Ok(())
         }
+        Credential::Share { product, secret_file } => share(&client()?, &product_id(product)?, secret_file).await,
         Credential::Close(Batch { product, batch }) => {
             let (client, id, batch) = (client()?, product_id(product)?, batch_id(batch)?);
             if !status::table(&client.trust(Some(&id), false).await?)?
@@ -98,6 +100,20 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
             .await
         }
     }
+}
+
+async fn share(client: &Client, id: &ProductId, secret_file: &Path) -> Outcome {
+    let stored = lookup::find::<Product>(client, &ObjectRef::Product(id.clone())).await?;
+    let stored = stored.ok_or_else(|| Failure::Refused(format!("NOT_FOUND: product {id} does not exist; deploy it first")))?;
+    let register = async |hash: Digest| {
+        let product = Product { gateway_token_sha256: Some(hash.to_string()), ..stored.body.clone() };
+        let document = Document { spec: Spec::Product(product), expected_version: Some(stored.version) };
+        client.apply(&[document], &client.request_id(), Run::Commit).await?;
+        Ok(())
+    };
+    with_secret_file(secret_file, register).await?;
+    note(format!("created the shared token of product {id}; its secret is in {}", secret_file.display()));
+    Ok(())
 }
 
 /// Under review, every item gets its proposal in one run.

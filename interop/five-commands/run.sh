@@ -58,6 +58,7 @@ expect "join can be repeated" "already node 2" as_root 2 "$(join_command node)"
 
 expect "an edge joins" "joined as an edge" as_root 6 "$(join_command edge)"
 wait_for "the edge is ready" curl -sf --cacert ca.pem https://10.0.0.6:7400/readyz
+. "$suite/stranger.sh"
 build api 1.0.0
 quietly as_root 1 'tidegate trust init --product api --keys keys'
 wait_for "the edge has the root" curl -sf --cacert ca.pem https://10.0.0.6:7400/v1/tuf/api/root.json

@@ -7,6 +7,9 @@
 //! install-complete  created by an install command that is about to be interrupted on purpose
 //! files/SHA256      a verified file;  SHA256.part, SHA256.from: a partial download and its resume point
 //! apps/SHA256/      an unpacked archive;  SHA256.new/: one being unpacked;  SHA256.named/NAME: a link to the file, in hook mode
+//! apps/SHA256.unpacked  what was unpacked there
+//! data/             the service's own; the agent never reads or deletes anything in it
+//! kept/SHA256.N/    what was left of an unpacked archive after the agent had deleted its own files
 //! run/SHA256.json   the processes of a payload, for the next agent;  SHA256.out: the named pipe of its output
 //! self/             with `--self-update`, the data directory of the launcher
 //! services/NAME/    with `--services`, the data directory of each service
@@ -26,8 +29,10 @@ use serde::de::DeserializeOwned;
 use tidegate_platform::{OpenMode, Random, Vfs, VfsFile};
 
 use crate::limits::{LOCK_RETRIES_MAX, LOCK_RETRY_DELAY, STATE_BYTES_MAX};
+use crate::machine::is_digest;
 use crate::process::Slot;
 use crate::state::{FORMAT, State, UserChoices};
+use crate::unpack;
 
 /// Path and length of the kernel's boot id.
 const BOOT_ID: (&str, usize) = ("/proc/sys/kernel/random/boot_id", 36);
@@ -99,6 +104,12 @@ impl DataDir {
     #[must_use]
     pub fn app(&self, sha256: &str) -> PathBuf {
         self.path.join("apps").join(sha256)
+    }
+
+    /// The directory in which the service keeps its data, across all versions.
+    #[must_use]
+    pub fn service_data(&self) -> PathBuf {
+        self.path.join("data")
     }
 
     /// Where the processes of a payload are recorded.
@@ -309,21 +320,43 @@ impl DataDir {
         self.vfs.replace(path, &serde_json::to_vec(value)?)
     }
 
-    /// Removes all downloads and unpacked archives except those with these digests.
+    /// Removes all downloads and unpacked archives except those with these digests. It deletes only what the agent has written.
     pub fn clean_up(&self, retained: &[&str]) {
-        for dir in ["files", "apps"].map(|name| self.path.join(name)) {
-            for name in self.vfs.read_dir(&dir).unwrap_or_default() {
-                let digest = name.split('.').next().unwrap_or_default();
-                if retained.contains(&digest) {
+        for area in ["files", "apps"] {
+            for name in self.vfs.read_dir(&self.path.join(area)).unwrap_or_default() {
+                let (digest, ending) = name.split_at(name.find('.').unwrap_or(name.len()));
+                if !is_digest(digest) || retained.contains(&digest) {
                     continue;
                 }
-                let path = dir.join(&name);
-                let removed = if dir.ends_with("apps") { self.vfs.remove_dir_all(&path) } else { self.vfs.remove_file(&path) };
+                let path = self.path.join(area).join(&name);
+                let removed = match (area, ending) {
+                    ("files", "" | ".part" | ".from" | ".from.new" | ".new") => self.vfs.remove_file(&path),
+                    ("apps", ".new" | ".named") => self.vfs.remove_dir_all(&path),
+                    ("apps", "" | ".unpacked") => self.remove_app(digest),
+                    _ => Ok(()),
+                };
                 if let Err(error) = removed {
                     tracing::warn!(path = %path.display(), %error, "cannot remove an unused file");
                 }
             }
         }
+    }
+
+    /// Deletes what was unpacked, and keeps the rest. The directory moves first, so that a partly deleted one is never started.
+    fn remove_app(&self, sha256: &str) -> io::Result<()> {
+        let (app, kept) = (self.app(sha256), self.path.join("kept"));
+        if self.vfs.exists(&app)? {
+            self.vfs.create_dir_all(&kept)?;
+            let taken = self.vfs.read_dir(&kept)?;
+            let name = (1..=taken.len() + 1).map(|number| format!("{sha256}.{number}")).find(|name| !taken.contains(name));
+            let rest = kept.join(name.expect("there are more numbers than names"));
+            self.vfs.rename(&app, &rest)?;
+            self.vfs.sync_dir(&self.path.join("apps"))?;
+            if !unpack::Inventory::read(&app).remove_from(&rest)? {
+                tracing::warn!(dir = %rest.display(), "kept files that may be the service's; its data belongs in $TIDEGATE_DATA_DIR");
+            }
+        }
+        unpack::Inventory::delete(&app)
     }
 
     /// Identifies the current boot.
@@ -390,12 +423,45 @@ mod tests {
         let dir = DataDir::new(Arc::new(StdVfs), temp.path().to_owned());
         let _lock = dir.lock().unwrap();
         assert_eq!(dir.lock_holder(), i32::try_from(std::process::id()).ok());
-        for name in ["files/aa", "files/aa.part", "files/bb.part", "files/bb.from"] {
-            std::fs::write(temp.path().join(name), "x").unwrap();
+        let [used, old] = ["a", "b"].map(|digit| digit.repeat(64));
+        let kept = [used.clone(), format!("{used}.part"), format!("{old}.db"), "orders.db".to_owned()];
+        for name in kept.iter().chain(&[old.clone(), format!("{old}.part"), format!("{old}.from")]) {
+            std::fs::write(temp.path().join("files").join(name), "x").unwrap();
         }
-        std::fs::create_dir_all(temp.path().join("apps/cc.new/deep")).unwrap();
-        dir.clean_up(&["aa"]);
-        assert_eq!(dir.vfs().read_dir(&temp.path().join("files")).unwrap(), ["aa", "aa.part"]);
-        assert!(dir.vfs().read_dir(&temp.path().join("apps")).unwrap().is_empty());
+        std::fs::create_dir_all(dir.app(&old).with_extension("new").join("deep")).unwrap();
+        std::fs::create_dir_all(temp.path().join("apps/uploads")).unwrap();
+        dir.clean_up(&[&used]);
+        assert_eq!(dir.vfs().read_dir(&temp.path().join("files")).unwrap(), kept);
+        assert_eq!(dir.vfs().read_dir(&temp.path().join("apps")).unwrap(), ["uploads"]);
+    }
+
+    #[test]
+    fn cleanup_deletes_only_what_was_unpacked() {
+        let temp = tempfile::tempdir().unwrap();
+        let (dir, sha256) = (DataDir::new(Arc::new(StdVfs), temp.path().to_owned()), "a".repeat(64));
+        let (_lock, app) = (dir.lock().unwrap(), dir.app(&sha256));
+        let mut archive = tar::Builder::new(Vec::new());
+        for name in ["run", "seed.db", "lib/code", "var/empty"] {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(4);
+            archive.append_data(&mut header, name, &b"same"[..]).unwrap();
+        }
+        let archive = archive.into_inner().unwrap();
+        // Unpacks, lets the service work, cleans up, and lists what is kept.
+        let check = |number: u32, work: &dyn Fn()| {
+            std::fs::write(dir.file(&sha256), &archive).unwrap();
+            unpack::unpack(&dir.file(&sha256), &app, Path::new("run")).unwrap();
+            work();
+            dir.clean_up(&[]);
+            assert_eq!(dir.vfs().read_dir(&temp.path().join("apps")).unwrap(), [""; 0]);
+            let rest = temp.path().join(format!("kept/{sha256}.{number}"));
+            let names = ["", "run", "seed.db", "lib", "var/empty", "var/orders.db"];
+            Vec::from_iter(names.into_iter().filter(|name| rest.join(name).exists()))
+        };
+        assert_eq!(check(1, &|| {}), [""; 0]);
+        let write = || ["seed.db", "var/orders.db"].iter().for_each(|name| std::fs::write(app.join(name), "data").unwrap());
+        assert_eq!(check(1, &write), ["", "seed.db", "var/orders.db"]);
+        let as_an_older_agent = || unpack::Inventory::delete(&app).unwrap();
+        assert_eq!(check(2, &as_an_older_agent), ["", "run", "seed.db", "lib", "var/empty"]);
     }
 }

@@ -75,7 +75,7 @@ pub struct RunArguments {
     pub device_token_file: Option<PathBuf>,
     /// File with an enrolment token. At its first start, the agent obtains a credential and a new device key with it.
     /// With --services, the machine credential from `join`
-    #[arg(long, value_name = "FILE", help_heading = "Connection", alias = "enroll-token-file", conflicts_with_all = ["device", "device_token_file"])]
+    #[arg(long, value_name = "FILE", help_heading = "Connection", conflicts_with_all = ["device", "device_token_file"])]
     pub enrol_token_file: Option<PathBuf>,
     /// The product's root.json, from `tidegate trust init`. Only files that are signed under it are installed
     #[arg(long, value_name = "FILE", help_heading = "Connection")]
@@ -134,7 +134,7 @@ pub struct RunArguments {
     /// Time limit of one health check
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration, help_heading = "Health")]
     pub health_timeout: Duration,
-    /// Time limit for confirming an installation
+    /// Time limit for confirming an installation that has a health check or reboots
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration, help_heading = "Health")]
     pub confirm_within: Duration,
     /// Period after an update in which repeated crashes or failed health checks cause a rollback

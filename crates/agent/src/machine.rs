@@ -143,6 +143,8 @@ pub struct Machine {
     is_attempt_outdated: bool,
     /// Whether the last attempt to save the state succeeded.
     is_writable: bool,
+    /// Whether the state on disk has the current trial, so that the next agent would resume it.
+    is_trial_saved: bool,
     /// See [`Self::postpone`].
     is_postponed: bool,
 }
@@ -164,6 +166,7 @@ impl Machine {
             reports_oldest: false,
             is_attempt_outdated: false,
             is_writable: true,
+            is_trial_saved: true,
             is_postponed: false,
         };
         machine.state.is_service = machine.is_service();

@@ -108,6 +108,9 @@ pub struct CheckResponse {
     pub artifacts: Vec<Artifact>,
     /// `auto`, `ask` or `info`.
     pub install_mode: Option<String>,
+    /// Whether the installed version must not run again once the target has started.
+    #[serde(default)]
+    pub no_rollback: bool,
     /// Seconds until the next check, with jitter.
     #[serde(default)]
     pub retry_after_s: u64,
@@ -251,6 +254,7 @@ mod tests {
             source: Some("release"),
             notes: "",
             deadline: None,
+            no_rollback: true,
             download: None,
             config_version: 7,
             epoch: 1,
@@ -270,7 +274,7 @@ mod tests {
             (response.eligible, response.reason.as_str(), response.install_mode.as_deref()),
             (true, "OFFER_LATEST", Some("auto"))
         );
-        assert_eq!((response.next_eligible_ms(), response.retry_after_s), (Some(1_000), 300));
+        assert_eq!((response.next_eligible_ms(), response.retry_after_s, response.no_rollback), (Some(1_000), 300, true));
         assert_eq!((response.artifacts[0].size, response.artifacts[0].url.as_deref()), (3, Some("/app")));
         let nothing =
             tidegate_check::CheckResponse { target_release: None, target_bundle: None, version: None, artifacts: &[], ..sent };

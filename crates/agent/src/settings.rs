@@ -158,6 +158,6 @@ pub enum Health {
     Port(u16),
     /// The launched agent has created this file.
     CheckIn(PathBuf),
-    /// There is no probe; see [`Rules::alive_ms`]. In hook mode, only `confirm` counts.
+    /// There is no probe; see [`Rules::alive_ms`]. After a reboot in hook mode, only `confirm` counts.
     None,
 }

@@ -176,7 +176,7 @@ pub enum Hold {
 pub struct Installed {
     /// Its release.
     pub target: Target,
-    /// Digest of its file; none for preinstalled software.
+    /// Digest of its file; none if the agent cannot start it: it was preinstalled, or a successor with no way back has run.
     pub sha256: Option<String>,
     /// Its process, in service mode.
     pub run: Run,
@@ -225,6 +225,9 @@ pub struct Update {
     /// Whether it may only be downloaded, because the maintenance window is closed. Nothing about it is reported so far.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_early: bool,
+    /// Whether the installed version must not run again once this one has started, for example because it migrates data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_rollback: bool,
     /// Whether the user must approve it.
     pub needs_approval: bool,
     /// When it was last offered.

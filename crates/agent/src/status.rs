@@ -341,6 +341,7 @@ mod tests {
         let artifact =
             Artifact { name: "app".to_owned(), size: 200, sha256: "ab".to_owned(), base_sha256: None, url: None, platform: None };
         let update = Update {
+            no_rollback: false,
             target: target("os-2", "2\u{1b}[2J"),
             instruction: Instruction::Rollout,
             artifact,

@@ -4,6 +4,7 @@
 //! one. A symbolic link may therefore point anywhere, as that of a Python virtual environment does.
 
 mod formats;
+mod inventory;
 mod sparse;
 mod times;
 
@@ -17,6 +18,7 @@ use std::path::{Component, Path, PathBuf};
 use jiff::Timestamp;
 
 use self::formats::Format;
+pub use self::inventory::Inventory;
 use crate::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
 
 /// The permission bits that are kept: no set-user-ID bit, and nothing that lets other users change what the agent runs.
@@ -62,7 +64,7 @@ struct Link {
 }
 
 /// Unpacks `archive` atomically to the directory `into`, in which `entry` must be a file. If only a single top directory has
-/// that entry, such as `app-1.2.0/`, that directory is unpacked.
+/// that entry, such as `app-1.2.0/`, that directory is unpacked. Its [`Inventory`] is stored beside `into`.
 ///
 /// # Errors
 /// Nothing is left behind.
@@ -79,6 +81,7 @@ pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
         if program.starts_with(root.canonicalize()?) {
             make_executable(&program)?;
         }
+        Inventory::of(&root)?.write(into)?;
         // One sync covers all files and directories.
         rustix::fs::sync();
         fs::rename(&root, into)?;

@@ -419,7 +419,21 @@ async fn an_archive_is_unpacked_where_it_belongs() {
 }
 
 #[tokio::test]
-async fn a_hook_installs_and_the_user_confirms() {
+async fn every_version_of_a_service_gets_the_same_data_directory() {
+    let mut device = Device::service().await;
+    let payload = device.payload().replace("exec 2>", "echo $TIDEGATE_VERSION >>$TIDEGATE_DATA_DIR/orders\nexec 2>");
+    device.start();
+    for version in ["1", "2", "3"] {
+        device.upstream.offers(version, format!("{payload}# {version}\n").as_bytes());
+        let has_run = |device: &Device| device.log().contains(&format!("start {version} an argument"));
+        device.until("it is installed", |device| device.runs().as_deref() == Some(version) && has_run(device)).await;
+    }
+    device.stop().await;
+    assert_eq!(std::fs::read_to_string(device.settings.dir.join("data/orders")).unwrap(), "1\n2\n3\n");
+}
+
+#[tokio::test]
+async fn a_hook_installs_and_the_user_confirms_one_that_reboots() {
     let mut device = Device::new(Job::Hook { command: String::new() }).await;
     let copy = device.temp.path().join("installed");
     let command = format!("cat $TIDEGATE_FILE >{}; echo done; exit $(cat $TIDEGATE_FILE)", copy.display());
@@ -428,15 +442,22 @@ async fn a_hook_installs_and_the_user_confirms() {
     device.start();
     device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 INSTALL_FAILED".to_owned())).await;
     device.upstream.offers("2", b"0");
-    let waits = |device: &Device| device.is_pending("waits for confirm");
+    device.until("it succeeds", |device| device.upstream.events().contains(&"succeeded 2".to_owned())).await;
+    device.stop().await;
+
+    device.settings.rules.mode = Mode::Hook { awaits_reboot: true };
+    device.upstream.offers("3", b"00");
+    device.start();
+    let waits =
+        |device: &Device| device.upstream.events().contains(&"rebooting 3".to_owned()) && device.runs().as_deref() == Some("2");
     device.until("it waits", waits).await;
     device.stop().await;
     device.start();
     device.until("it still waits", |device| waits(device) && device.status().unwrap().agent_runs).await;
     write(&device.dir(), &UserCommand::Confirm, 1).unwrap();
     device.control().await;
-    device.until("it is reported", |device| device.upstream.events().contains(&"succeeded 2".to_owned())).await;
-    assert_eq!((device.runs().as_deref(), std::fs::read(copy).unwrap()), (Some("2"), b"0".to_vec()));
+    device.until("it is reported", |device| device.upstream.events().contains(&"succeeded 3".to_owned())).await;
+    assert_eq!((device.runs().as_deref(), std::fs::read(copy).unwrap()), (Some("3"), b"00".to_vec()));
     device.stop().await;
 }
 

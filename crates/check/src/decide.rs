@@ -37,6 +37,7 @@ pub struct Decided<'s> {
     artifacts: Cow<'s, [Artifact]>,
     notes: &'s str,
     deadline: Option<Timestamp>,
+    no_rollback: bool,
     download: Option<Box<Download<'s>>>,
     check_within: Option<Span>,
     trace: Vec<TraceLine>,
@@ -137,6 +138,7 @@ fn conclude<'s>(
     let artifacts = files::fitting(target, guard, request, abilities);
     let notes = target.and_then(|target| snapshot.notes(target)).unwrap_or_default();
     let deadline = target.filter(|_| decision.install_mode == InstallMode::Ask).and_then(|it| snapshot.deadline(it.bundle));
+    let no_rollback = target.is_some_and(|target| snapshot.forbids_rollback(request, target));
     let is_early = abilities.downloads_ahead && decision.reason == Reason::HoldWindow;
     let download =
         is_early.then(|| Download::ahead_of(&decision, guard, (request, query, abilities), now)).flatten().map(Box::new);
@@ -150,6 +152,7 @@ fn conclude<'s>(
         artifacts,
         notes,
         deadline,
+        no_rollback,
         download,
         check_within,
         trace,
@@ -273,6 +276,7 @@ impl<'s> Decided<'s> {
             node,
             notes: target.map_or("", |_| self.notes),
             deadline: target.and(self.deadline),
+            no_rollback: target.is_some() && self.no_rollback,
             download: self.download.as_deref().filter(|_| !self.is_stale()),
             retry_after_s: limited(retry_after_s(decision.retry_after), self.check_within),
             next_eligible_at: decision.next_eligible_at,

@@ -28,10 +28,12 @@ pub struct CheckResponse<'a> {
     pub install_mode: Option<&'a str>,
     /// `release`, `override` or `revert`; only with an offer.
     pub source: Option<&'a str>,
-    /// The notes of the offered release; only in JSON, like the next two fields.
+    /// The notes of the offered release; only in JSON, like the next three fields.
     pub notes: &'a str,
     /// From when the offer installs without asking the user.
     pub deadline: Option<Timestamp>,
+    /// Whether the device must not return to what it runs, once it has started the offered version.
+    pub no_rollback: bool,
     /// What the device may download now, but not install.
     pub download: Option<&'a Download<'a>>,
     /// Config version of the snapshot.
@@ -57,7 +59,7 @@ pub struct CheckResponse<'a> {
 }
 
 impl CheckResponse<'_> {
-    /// Encodes all fields; `notes`, `deadline`, `download` and `hypothetical` only if they are set.
+    /// Encodes all fields; `notes`, `deadline`, `no_rollback`, `download` and `hypothetical` only if they are set.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut text = String::with_capacity(1024);
@@ -116,6 +118,10 @@ impl CheckResponse<'_> {
         if let Some(deadline) = self.deadline {
             json::field(out, "deadline");
             json::instant(out, deadline);
+        }
+        if self.no_rollback {
+            json::field(out, "no_rollback");
+            out.push_str("true");
         }
         self.download.into_iter().for_each(|it| download(out, it));
         json::field(out, "config_version");

@@ -227,6 +227,7 @@ fn offer(artifacts: &[Artifact], trace: Vec<TraceLine>) -> CheckResponse<'_> {
     CheckResponse {
         notes: "",
         deadline: None,
+        no_rollback: false,
         download: None,
         eligible: true,
         reason: Reason::OfferLatest,

@@ -101,6 +101,21 @@ impl Snapshot {
         Some(&self.view(target.bundle.product.as_str())?.0.releases.get(target.release?.as_str())?.release().notes)
     }
 
+    /// Whether a device that installs `target` must not return to what it runs: the target has no way back, or a version that the
+    /// device skips has none.
+    #[must_use]
+    pub fn forbids_rollback(&self, request: &Request<'_>, target: &Target<'_>) -> bool {
+        let Some((view, _)) = self.view(request.product).filter(|(view, _)| !view.names.no_rollback.is_empty()) else {
+            return false;
+        };
+        let is_marked = view.names.no_rollback.contains(&target.bundle.id);
+        let running = request.version.and_then(|text| view.scheme.version(text));
+        let offered = target.version.and_then(|text| view.scheme.version(text.as_str()));
+        let Some((running, offered)) = running.zip(offered) else { return is_marked };
+        let mut marks = view.names.no_rollback.iter().filter_map(|id| view.bundles.get(id.as_str())?.version.as_ref());
+        (is_marked && !offered.is_below(&running)) || marks.any(|mark| running.is_below(mark) && mark.is_below(&offered))
+    }
+
     /// From when a bundle installs without asking the user.
     #[must_use]
     pub fn deadline(&self, bundle: &Bundle) -> Option<Timestamp> {

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::future::pending;
+// past the seam: `Vfs` has no owners
+use std::os::unix::fs::lchown;
 
 use futures_util::future::select_all;
 use futures_util::{FutureExt as _, StreamExt as _};
@@ -49,6 +51,7 @@ impl Agent {
             // If this fails, so does the start.
             drop(unpack::allow_execution(&self.dir.file(&wanted.sha256)));
         }
+        self.prepare_service_data();
         self.machine.starting(&wanted.sha256, now);
         self.save();
         if !self.machine.may_start(&wanted.sha256, now) {
@@ -58,6 +61,18 @@ impl Agent {
         match Running::start(&self.program(&wanted)).await {
             Ok(running) => self.payloads.push((wanted.sha256, running)),
             Err(exit) => self.exited(&wanted.sha256, &exit, now),
+        }
+    }
+
+    /// Creates the service's data directory, and gives it to `--user`. A service that does not use it also starts on a full disk.
+    fn prepare_service_data(&self) {
+        if matches!(self.settings.job, Job::Agent { .. }) {
+            return;
+        }
+        let dir = self.dir.service_data();
+        let give = |()| self.settings.user.iter().try_for_each(|user| lchown(&dir, Some(user.uid), Some(user.gid)));
+        if let Err(error) = self.dir.vfs().create_dir_all(&dir).and_then(give) {
+            tracing::warn!(dir = %dir.display(), %error, "cannot prepare the service's data directory");
         }
     }
 
@@ -118,6 +133,7 @@ impl Agent {
     fn environment(&self, target: &Target, sha256: &str) -> Vec<(String, OsString)> {
         let mut environment = vec![
             ("TIDEGATE_DIR", self.dir.path().into()),
+            ("TIDEGATE_DATA_DIR", self.dir.service_data().into()),
             ("TIDEGATE_RELEASE", target.key().unwrap_or_default().into()),
             ("TIDEGATE_VERSION", target.version.clone().unwrap_or_default().into()),
             ("TIDEGATE_SHA256", sha256.into()),
@@ -175,6 +191,7 @@ impl Agent {
         if let Err(error) = self.dir.link_by_name(&update.artifact.sha256, &update.artifact.name) {
             tracing::warn!(%error, "cannot give the file its name");
         }
+        self.prepare_service_data();
         let mut environment = self.environment(&update.target, &update.artifact.sha256);
         environment.push(("TIDEGATE_COMPLETE".to_owned(), self.dir.completion_file().into()));
         let start = ChildSpec::shell(command, environment, &self.owner);

@@ -19,7 +19,7 @@ impl Instruction {
 }
 
 impl Machine {
-    /// Aborts the installation. The previous version of a service restarts; what a command has installed stays.
+    /// Aborts the installation. The previous version of a service restarts, unless there is no way back; what a command has installed stays.
     pub(super) fn abort_update(&mut self, code: &str, message: &str, now: i64) {
         self.end_attempt(None, code, message, now);
     }
@@ -34,7 +34,11 @@ impl Machine {
     fn end_attempt(&mut self, hold: Option<Hold>, code: &str, message: &str, now: i64) {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
         self.is_trial_alone = false;
-        let is_restored = self.is_service() && self.state.installed.is_some();
+        if update.no_rollback && self.is_service() {
+            self.state.fallback = None;
+            self.state.installed.iter_mut().for_each(|installed| installed.sha256 = None);
+        }
+        let is_restored = self.is_service() && self.state.installed.as_ref().is_some_and(|installed| installed.sha256.is_some());
         // After a failed repair, checks must still name the release that is being rolled back.
         let is_confirmed = self.state.installed.as_ref().is_some_and(|it| it.target.key() == update.target.key());
         let is_repair = is_confirmed && self.state.leftover().is_some();

@@ -97,9 +97,15 @@ impl Machine {
             Phase::Trying { run, .. } => Some(wanted(&update.target, &update.artifact.sha256, run)),
             Phase::Fetching | Phase::Ready | Phase::Installing { .. } | Phase::Confirming { .. } => None,
         });
-        let steady = self.state.installed.as_ref().filter(|_| trial.is_none() || (is_beside && !self.is_trial_alone));
+        let is_beside = is_beside && !self.is_trial_alone && !self.has_no_way_back();
+        let steady = self.state.installed.as_ref().filter(|_| trial.is_none() || is_beside);
         let steady = steady.and_then(|installed| Some(wanted(&installed.target, installed.sha256.as_ref()?, &installed.run)));
         steady.into_iter().chain(trial).collect()
+    }
+
+    /// Whether a version is on trial after which the installed one must not run.
+    pub(super) fn has_no_way_back(&self) -> bool {
+        self.state.update.as_ref().is_some_and(|update| update.no_rollback && matches!(update.phase, Phase::Trying { .. }))
     }
 
     /// The update that the install command has to be run for.
@@ -111,7 +117,7 @@ impl Machine {
     /// Starts to install the downloaded update.
     pub(super) fn install(&mut self, now: i64) {
         self.report_once(Kind::Installing, "", "", now);
-        (self.is_trial_alone, self.has_failed_alone) = (false, false);
+        (self.is_trial_alone, self.has_failed_alone, self.is_trial_saved) = (false, false, false);
         let Some(update) = &mut self.state.update else { return };
         let running = self.state.installed.as_ref().and_then(|installed| installed.sha256.as_ref());
         match self.rules.mode {
@@ -229,7 +235,7 @@ impl Machine {
     pub(super) fn succeed(&mut self, now: i64) {
         self.report_once(Kind::Succeeded, "", "", now);
         self.is_trial_alone = false;
-        let Some(Update { target, instruction, artifact, phase, .. }) = self.state.update.take() else { return };
+        let Some(Update { target, instruction, artifact, phase, no_rollback, .. }) = self.state.update.take() else { return };
         let sha256 = Some(artifact.sha256);
         let old = self.state.installed.take();
         let is_same = old.as_ref().is_some_and(|old| old.sha256 == sha256);
@@ -240,7 +246,7 @@ impl Machine {
             }
         };
         self.state.installed = Some(Installed { target, sha256, run: Run { crashes: 0, ..run } });
-        let can_return = self.is_service() && !is_same;
+        let can_return = self.is_service() && !is_same && !no_rollback;
         self.state.fallback = old.filter(|old| can_return && old.sha256.is_some()).map(|old| Fallback {
             software: Installed { run: Run::default(), ..old },
             until_ms: now + self.rules.probation_ms,
@@ -263,14 +269,11 @@ impl Machine {
     /// The install command exited.
     pub fn hook_exited(&mut self, exit: &Exit, now: i64) {
         let Some(update) = self.state.update.as_mut() else { return };
-        let Phase::Installing { starts, boot } = &update.phase else { return };
+        let Phase::Installing { starts, .. } = &update.phase else { return };
         match exit.status {
             ExitStatus::Code(0) => {
-                let until_ms = now + self.rules.confirm_within_ms;
-                update.phase = Phase::Confirming { until_ms, boot: boot.clone(), has_rebooted: false };
-                if self.rules.mode == (Mode::Hook { awaits_reboot: true }) {
-                    self.report_once(Kind::Rebooting, "", "", now);
-                }
+                self.await_confirmation(now);
+                self.confirm_if_unchecked(now);
             }
             ExitStatus::Code(EX_TEMPFAIL) => {
                 // An earlier attempt was interrupted, and the release may be withdrawn before the next.
@@ -286,6 +289,26 @@ impl Machine {
             | ExitStatus::DaemonExited
             | ExitStatus::Unhealthy
             | ExitStatus::Unknown => self.abort_update("INSTALL_FAILED", &exit.message(), now),
+        }
+    }
+
+    /// The install command has done its work.
+    pub(super) fn await_confirmation(&mut self, now: i64) {
+        let Some(update) = self.state.update.as_mut() else { return };
+        let Phase::Installing { boot, .. } = &update.phase else { return };
+        update.phase =
+            Phase::Confirming { until_ms: now + self.rules.confirm_within_ms, boot: boot.clone(), has_rebooted: false };
+        if self.rules.mode == (Mode::Hook { awaits_reboot: true }) {
+            self.report_once(Kind::Rebooting, "", "", now);
+        }
+    }
+
+    /// Without a probe or a reboot, the command's exit code is the verdict.
+    pub(super) fn confirm_if_unchecked(&mut self, now: i64) {
+        let is_unchecked = self.rules.mode == (Mode::Hook { awaits_reboot: false }) && self.rules.alive_ms.is_some();
+        let phase = self.state.update.as_ref().map(|update| &update.phase);
+        if is_unchecked && matches!(phase, Some(Phase::Confirming { has_rebooted: false, .. })) {
+            self.succeed(now);
         }
     }
 

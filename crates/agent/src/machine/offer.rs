@@ -238,6 +238,8 @@ impl Machine {
             artifact,
             is_offered: true,
             is_early,
+            // Without an agent nothing could install a fix, so the launcher always goes back.
+            no_rollback: response.no_rollback && self.rules.built_in.is_none(),
             needs_approval: !response.eligible || response.install_mode.as_deref() == Some("ask"),
             offered_ms: now,
             phase: Phase::Fetching,

@@ -68,13 +68,19 @@ impl Machine {
 
     /// The state was saved.
     pub fn save_succeeded(&mut self) {
-        self.is_writable = true;
+        (self.is_writable, self.is_trial_saved) = (true, true);
+    }
+
+    /// Whether a trial continues even if the state cannot be saved: it has no way back, and may have run.
+    fn is_trial_final(&self) -> bool {
+        self.is_trial_saved && self.has_no_way_back()
     }
 
     /// The state cannot be saved. A trial that is not running gives way to the confirmed version, until a check offers it again.
     pub fn save_failed(&mut self) {
         self.is_writable = false;
-        if let Some(update) = &mut self.state.update
+        if !self.is_trial_final()
+            && let Some(update) = &mut self.state.update
             && matches!(update.phase, Phase::Trying { run, .. } if !run.is_up)
         {
             update.phase = Phase::Ready;
@@ -84,7 +90,7 @@ impl Machine {
 
     /// Completes [`Step::Start`]. A trial whose start was not saved is taken back: a crash of the device would go uncounted.
     pub fn may_start(&mut self, sha256: &str, now: i64) -> bool {
-        let may_start = self.is_writable || !self.is_trial(sha256);
+        let may_start = self.is_writable || !self.is_trial(sha256) || self.is_trial_final();
         if !may_start {
             self.stopped(sha256, now);
             self.save_failed();
@@ -105,9 +111,7 @@ impl Machine {
     /// Resumes the step that was in progress. An interrupted install command runs again, also after a reboot.
     pub(super) fn resume(&mut self, observed: &Observed, now: i64) {
         match self.hook().map(|update| &update.phase) {
-            Some(Phase::Installing { starts: 1.., .. }) if observed.is_install_complete => {
-                self.hook_exited(&Exit { status: ExitStatus::Code(0), output: String::new() }, now);
-            }
+            Some(Phase::Installing { starts: 1.., .. }) if observed.is_install_complete => self.await_confirmation(now),
             Some(Phase::Installing { starts: INSTALL_STARTS_MAX.., .. }) => {
                 self.abort_update("INTERRUPTED", "the agent or the device went down during every installation attempt", now);
             }
@@ -123,6 +127,7 @@ impl Machine {
                 self.report_once(Kind::Rebooting, "", "", now);
             }
         }
+        self.confirm_if_unchecked(now);
         self.resume_payloads(&observed.running, now);
     }
 

@@ -2,6 +2,7 @@
 
 mod health;
 mod interruptions;
+mod no_rollback;
 mod reconcile;
 
 use super::*;
@@ -471,7 +472,7 @@ fn user_choices_control_installation() {
 }
 
 #[test]
-fn a_hook_installation_needs_confirmation() {
+fn a_hook_installation_with_a_probe_needs_confirmation() {
     let begin = |mode| {
         let mut device = Device::new(mode);
         device.receives(&offer("r1")).fetches().receives(&offer("r1"));
@@ -502,6 +503,24 @@ fn a_hook_installation_needs_confirmation() {
     assert_eq!(device.events()[2..], ["Deferred r1 INSTALLER_BUSY"]);
     device.receives(&offer("r1"));
     assert!(device.machine.hook().is_some(), "it is tried again later");
+}
+
+#[test]
+fn without_a_probe_or_a_reboot_the_exit_code_of_a_hook_is_the_verdict() {
+    // The boot in which the agent finds the completion file; `None` if it sees the command exit.
+    for (awaits_reboot, boot, expected) in
+        [(false, None, "r1"), (false, Some("monday"), "r1"), (false, Some("tuesday"), "nothing"), (true, None, "nothing")]
+    {
+        let mut device = Device::new(Mode::Hook { awaits_reboot });
+        device.machine.rules.alive_ms = Some(5_000);
+        device.receives(&offer("r1")).fetches().receives(&offer("r1"));
+        device.machine.hook_starting(Some("monday"));
+        match boot.map(str::to_owned) {
+            None => device.machine.hook_exited(&exit(0), device.now),
+            boot => device = device.restarted_with(&Observed { boot, is_install_complete: true, ..Observed::default() }),
+        }
+        assert_eq!(device.runs(), expected, "{awaits_reboot} {boot:?}");
+    }
 }
 
 #[test]

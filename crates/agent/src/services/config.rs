@@ -135,7 +135,8 @@ fn flag(key: &str, value: &Value) -> Result<Vec<String>, String> {
     }
 }
 
-fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
+/// The values of one key, as on the command line.
+pub(crate) fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
     let scalar = |value: &Value| match value {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),

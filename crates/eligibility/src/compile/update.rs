@@ -79,10 +79,15 @@ fn update_bundle(view: &mut ProductView, product: &ProductId, id: &BundleId, cat
         Some(_) => drop(view.names.bundles.insert(id.clone())),
         None => drop(view.names.bundles.remove(id)),
     }
+    let attestations = attested(catalog, id);
+    match stored.filter(|_| attestations.iter().any(|it| it.kind.as_str() == tidegate_model::withdrawal::NO_ROLLBACK)) {
+        Some(_) => drop(view.names.no_rollback.insert(id.clone())),
+        None => drop(view.names.no_rollback.remove(id)),
+    }
     view.bundles.get(id.as_str()).iter().for_each(|old| view.versions.set_bundle(old, false));
     match (stored, &view.stored) {
         (Some(stored), Some(product)) => {
-            let compiled = BundleView::compile(&tidy(stored), &product.body, &attested(catalog, id));
+            let compiled = BundleView::compile(&tidy(stored), &product.body, &attestations);
             view.versions.set_bundle(&compiled, true);
             view.bundles.insert(id.as_str(), Arc::new(compiled));
         }

@@ -46,6 +46,8 @@ pub(crate) struct Names {
     /// The cohorts that were split off another, each with that one.
     pub(crate) parents: OrdMap<CohortId, CohortId>,
     pub(crate) bundles: OrdSet<BundleId>,
+    /// Those that are marked as having no way back.
+    pub(crate) no_rollback: OrdSet<BundleId>,
     /// Releases by cohort, linked or not.
     pub(crate) of_cohort: OrdMap<CohortId, OrdSet<ReleaseId>>,
     /// Releases by bundle.

@@ -100,3 +100,23 @@ fn a_requirement_covers_pre_releases_by_precedence() {
     world.expect(&runs("2.0.0-beta.1"), after(0), Reason::OfferLatest, "r5");
     world.expect(&runs("1.5.0-beta.1"), after(0), Reason::PositionUnknown, "");
 }
+
+#[test]
+fn a_device_must_not_roll_back_across_a_version_that_has_no_way_back() {
+    let mut world = World::graph();
+    world.bundle("b1", |bundle| bundle.version = Some(version("1.1.0")));
+    world.attest("b1", tidegate_model::withdrawal::NO_ROLLBACK);
+    let snapshot = world.snapshot();
+    for (runs, bundle, offered, expected) in [
+        (Some("1.0.0"), "b1", "1.1.0", true),
+        (None, "b1", "1.1.0", true),
+        (Some("1.0.0"), "b5", "2.0.0", true),
+        (Some("1.0.0"), "b2", "1.0.1", false),
+        (Some("1.1.0"), "b5", "2.0.0", false),
+        (Some("2.0.0"), "b1", "1.1.0", false),
+    ] {
+        let (bundle, text) = (&snapshot.catalog().bundles().get(bundle).unwrap().body, version(offered));
+        let target = crate::Target { release: None, bundle, version: Some(&text) };
+        assert_eq!(snapshot.forbids_rollback(&Request { version: runs, ..ask() }, &target), expected, "{runs:?} to {offered}");
+    }
+}

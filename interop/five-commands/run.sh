@@ -51,6 +51,9 @@ pass "five commands give three nodes and a running service"
 cp m1/root/.config/tidegate/contexts/tidegate/ca.pem .
 expect "the admin port needs TLS and a token" 401 curl -so /dev/null -w '%{http_code}' --cacert ca.pem https://10.0.0.2:7500/v1/objects
 expect "the node runs as its own user" tidegate on 2 ps -o user= -C tidegate
+quietly on 1 systemctl is-active tidegate-backup.timer
+quietly on 1 systemctl start tidegate-backup.service
+expect "init has scheduled a backup that has the files" "is verified" as_root 1 'tidegate cluster backup --verify /var/lib/tidegate-backups'
 expect "a used-up token is refused" "JOIN_REFUSED.*used up" as_root 6 "! $(join_command node)"
 [ ! -e m6/var/lib/tidegate ] && as_root 6 'dpkg --verify tidegate' > changed && [ ! -s changed ] || fail "the refused machine has changed"
 expect "init can be repeated" tgj1.agent as_root 1 'tidegate init'

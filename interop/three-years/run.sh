@@ -92,8 +92,8 @@ for week in $(seq 0 "$weeks"); do
       quietly reviewed tidegate cluster remove 3
       wait_for "node 3 is removed" tidegate cluster remove 3
       add_node 3
-      quietly reviewed tidegate cluster rotate-keys
-      quietly tidegate cluster rotate-keys
+      quietly reviewed tidegate cluster rotate-keys --compromised
+      quietly tidegate cluster rotate-keys --compromised
       quietly tidegate trust rotate --product app --keys keys
       pass "week $week: a node is replaced, and the keys are rotated"
       ;;
@@ -105,7 +105,7 @@ for week in $(seq 0 "$weeks"); do
       ;;
     90)
       mkdir backups
-      quietly tidegate cluster backup backups --files
+      quietly tidegate cluster backup backups
       for n in 1 2 3; do stop node-$n KILL; done
       rm -r etc-? data-?
       set_up 1 tidegate init --restore backups --recovery-key-file recovery.key

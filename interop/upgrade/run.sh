@@ -84,7 +84,7 @@ change cluster token create writer --role admin --secret-file writer.token
 spawn writes write_devices
 exercise "three old nodes"
 mkdir backups
-quietly tidegate cluster backup backups/old
+quietly tidegate cluster backup backups/old --files
 
 stop edge
 start_edge "$new"

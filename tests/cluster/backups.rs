@@ -145,13 +145,13 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     site.apply("{kind: override, id: lab, product: pump, bundle: pump-1.0.0, devices: [lab-1]}").await;
     wait::until("all nodes agree", TIMEOUT, || async { site.try_run("cluster verify").await.ok() }).await;
     assert!(site.is_offered("d1").await && site.is_offered("lab-1").await);
-    site.notes("--token-file backup.token cluster backup backups --files --keep 14", "files: 2 copied").await;
+    site.notes("--token-file backup.token cluster backup backups --keep 14", "files: 2 copied").await;
 
     site.disaster(std::fs::remove_dir_all);
     if let Some(bucket) = &bucket {
         bucket.state().objects.clear();
     }
-    let restore = "cluster restore --backup backups --config node-1/node.toml --pause-rollouts --freeze --revoke-token admin";
+    let restore = "cluster restore --backup backups --config node-1/node.toml --revoke-token admin";
     site.fails(restore, "must leave a token of role admin").await;
     let (restored, _) = site.run(&format!("-o json {restore} --new-admin-token new.token")).await;
     let restored: Value = serde_json::from_str(&restored).expect("it is JSON");
@@ -199,13 +199,14 @@ async fn a_device_updates_after_all_disks_and_the_bucket_were_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_are_incremental_repair_themselves_and_keep_what_any_of_them_needs() {
-    const BACKUP: &str = "cluster backup backups --files --keep 1";
+    const BACKUP: &str = "cluster backup backups --keep 1";
     let site = Site::start(1, None).await;
     let store = site.path("backups/tidegate-files");
     site.push("1.0.0", &noise(PIECE_BYTES + 2048, 1)).await;
-    site.notes("cluster backup bare.backup", "does not include uploaded files").await;
-    site.fails("cluster backup --verify --files bare.backup", "BACKUP_INCOMPLETE").await;
-    site.notes("cluster backup backups/pinned --files", "1 copied (4098 KiB transferred)").await;
+    site.notes("cluster backup bare.backup", "a restore also needs tidegate-files").await;
+    std::fs::remove_dir_all(site.path("tidegate-files")).expect("the folder is ours");
+    site.fails("cluster backup --verify bare.backup", "BACKUP_INCOMPLETE").await;
+    site.notes("cluster backup backups/pinned", "1 copied (4098 KiB transferred)").await;
 
     std::fs::write(&pieces(&store)[0], [0; 2048]).expect("the file is ours");
     site.fails("cluster backup --verify backups/pinned", "no intact copy of \"pump.bin\" of bundle pump-1.0.0").await;
@@ -230,7 +231,7 @@ async fn recover_carries_the_files_and_a_backup_supplies_a_corrupt_one() {
     let mut site = Site::start(1, None).await;
     site.push("1.0.0", b"first").await;
     site.push("2.0.0", b"second").await;
-    site.run("cluster backup backups --files").await;
+    site.run("cluster backup backups").await;
     site.disaster(|data| std::fs::rename(&data, data.with_file_name("left")));
     std::fs::write(&pieces(&site.path("node-1/left/payloads"))[0], "wrong").expect("the file is ours");
 

@@ -223,10 +223,7 @@ const MISTAKES: [(&str, &str); 17] = [
     ("tidegate --timeout 1 --ca node-1.pem get product", "UNREACHABLE: [..]not signed by the configured CA: UnknownIssuer[..]"),
     ("tidegate --ca ops.token get product", "ops.token holds no certificate in PEM"),
     ("tidegate cluster init 10.0.0.1:7600", "ALREADY_INITIALIZED: [..]"),
-    (
-        "tidegate cluster backup backups/none/a.backup",
-        "opening backups/none/a.backup.part failed: No such file or directory (os error 2)",
-    ),
+    ("tidegate cluster backup backups/none/a.backup", "backups/none must be a directory; create it first"),
     ("touch b; tidegate cluster backup b", "b already exists"),
     ("tidegate cluster restore --backup ca.pem --config node-1.toml", "BACKUP_UNREADABLE: ca.pem is damaged[..]"),
     ("tidegate config check --config node.toml", "node.toml:4:[..]"),

@@ -155,6 +155,7 @@ async fn a_restore_keeps_what_a_hawkbit_device_installed_and_who_holds_a_reboot_
     run("cluster restore --backup today.backup --config node-1/node.toml").await;
     cluster.start_node(0);
     cluster.wait_ready().await;
+    run("unfreeze pump").await;
 
     let device = Mutex::new(cluster.device(0));
     wait_for_link(&device, "installedBase").await;

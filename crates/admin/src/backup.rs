@@ -21,9 +21,11 @@ impl Admin {
         let Backends { replica, events, backups, .. } = self.authorize(caller, Action::Backup)?;
         let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| RequestError::Busy)?;
         // The fleet state is frozen first, so that it refers to no release that the catalog does not have yet.
-        let fleet_state = if request.include_fleet_state { Some(events.freeze_for_backup().await?) } else { None };
+        let fleet_state =
+            if request.include_fleet_state.unwrap_or(true) { Some(events.freeze_for_backup().await?) } else { None };
         replica.read_linearizable().await?;
         let state = replica.published_with_requests().await?.state;
+        replica.journal.wait_for(state.applied_index(), replica.config.read_timeout).await?;
         let action =
             format!("{}config version {} from node {}", Self::BACKUP_PREFIX, state.config_version(), replica.config.node);
         replica.audit(&caller.principal, &action, OperationStatus::Started).await;

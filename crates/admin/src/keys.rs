@@ -1,6 +1,6 @@
 //! The cluster's keys, and what expires.
 
-use tidegate_keyring::Keyring;
+use tidegate_keyring::{Keyring, Root};
 use tidegate_model::{JoinRole, ProductChange, Role, TokenTerms, TrustChange, TrustTable};
 use tidegate_planning::diagnosis::{Finding, of_expiries};
 use tidegate_proto::admin::v1 as admin;
@@ -27,11 +27,13 @@ impl Admin {
     /// the join tokens for nodes. A repetition completes that.
     pub async fn rotate_keys(&self, caller: &Caller, request: admin::RotateKeysRequest) -> Result<admin::RotateKeysResponse> {
         let replica = &self.authorize(caller, Action::ManageCluster)?.replica;
-        let action = format!("rotate the cluster's keys to generation {}", request.generation.saturating_add(1));
+        let (root, keys) =
+            if request.is_root_compromised { (Root::Compromised, "keys and root") } else { (Root::Trusted, "keys") };
+        let action = format!("rotate the cluster's {keys} to generation {}", request.generation.saturating_add(1));
         self.require_permit(caller, Role::Admin, None, action.clone()).await?;
         let rotate = |keyring: &mut Keyring| match keyring.generation() == request.generation {
             true => Ok(keyring
-                .rotate(replica.decision_time(), |bytes| replica.platform.random.fill(bytes))
+                .rotate(root, replica.decision_time(), |bytes| replica.platform.random.fill(bytes))
                 .map_err(JoinRefusal::Keys)?),
             false => Ok(()),
         };

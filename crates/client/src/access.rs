@@ -46,9 +46,9 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::Refused`], also with `REVIEW_REQUIRED`.
-    pub async fn rotate_keys(&self, generation: u32) -> Result<u32, Error> {
+    pub async fn rotate_keys(&self, generation: u32, is_root_compromised: bool) -> Result<u32, Error> {
         let mut request = admin::RotateKeysRequest::default();
-        request.generation = generation;
+        (request.generation, request.is_root_compromised) = (generation, is_root_compromised);
         Ok(self.call(Kind::Read, &request, rpc!(AccessServiceClient::rotate_keys)).await?.generation)
     }
 

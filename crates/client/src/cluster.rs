@@ -104,15 +104,14 @@ impl Client {
         self.call(Kind::Read, &message, rpc!(ClusterServiceClient::verify)).await
     }
 
-    /// Streams a backup that contains every write and every device report acknowledged before this call. Older nodes leave the
-    /// reports out.
+    /// Streams a backup that contains every write and every device report acknowledged before this call.
     pub async fn cluster_backup(&self) -> Result<Backup, Error> {
-        self.open_backup(admin::BackupRequest { include_fleet_state: true }).await
+        self.open_backup(admin::BackupRequest { include_fleet_state: Some(true) }).await
     }
 
-    /// Streams a backup without device reports. Older builds can restore it, and it does not need the event log.
+    /// Streams a backup without device reports. It does not need the event log.
     pub async fn cluster_backup_without_fleet_state(&self) -> Result<Backup, Error> {
-        self.open_backup(admin::BackupRequest { include_fleet_state: false }).await
+        self.open_backup(admin::BackupRequest { include_fleet_state: Some(false) }).await
     }
 
     async fn open_backup(&self, message: admin::BackupRequest) -> Result<Backup, Error> {

@@ -38,9 +38,11 @@ pub struct Authority {
 /// What a certificate may be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Usage {
-    /// As a server, and as a client of the peer port.
+    /// On the peer port, as a server and as a client. The peer CA issues it.
+    Peer,
+    /// As a server on the other ports of a node. The root issues it.
     Node,
-    /// Only as a server, so that it cannot act as a node.
+    /// The same for an edge.
     Edge,
 }
 
@@ -91,11 +93,11 @@ impl Authority {
         if public.len() != P256_POINT_BYTES {
             return Err(rcgen::Error::CouldNotParseKeyPair.into());
         }
-        let mut leaf = parameters(if usage == Usage::Node { "Tidegate node" } else { "Tidegate edge" }, now, LIFETIME);
+        let mut leaf = parameters(if usage == Usage::Edge { "Tidegate edge" } else { "Tidegate node" }, now, LIFETIME);
         leaf.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
         (leaf.is_ca, leaf.key_usages) = (IsCa::ExplicitNoCa, vec![KeyUsagePurpose::DigitalSignature]);
         leaf.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
-        leaf.extended_key_usages.extend((usage == Usage::Node).then_some(ExtendedKeyUsagePurpose::ClientAuth));
+        leaf.extended_key_usages.extend((usage == Usage::Peer).then_some(ExtendedKeyUsagePurpose::ClientAuth));
         leaf.use_authority_key_identifier_extension = true;
         // Browsers refuse two certificates of one issuer with the same serial number.
         let serial = Digest::of("serial", &[public, &now.as_millis().to_be_bytes()].concat());

@@ -1,25 +1,44 @@
-//! `keyring.json`, format 1. It only grows, so any two copies can be merged in any order.
+//! `keyring.json`. It only grows, so any two copies can be merged in any order.
+//!
+//! It has two lines of CAs. Clients trust a root, which outlasts rotations. Nodes trust each other by a peer CA, which each rotation
+//! replaces. In format 1, one line serves both.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tidegate_model::{Digest, Timestamp};
+use tidegate_model::{Digest, Span, Timestamp};
 use tidegate_signing::SigningKey;
 
 use crate::authority::{Authority, Usage};
 use crate::error::Error;
 use crate::sealed::RecoveryKey;
 
-const FORMAT: u32 = 1;
-/// The rotations that a client can have missed. rustls verifies at most six intermediate certificates.
+const FORMAT_ONE_LINE: u32 = 1;
+const FORMAT: u32 = 2;
+/// The replacements of a CA that a client can have missed. rustls verifies at most six intermediate certificates.
 const CROSS_SIGNATURES_MAX: usize = 5;
+/// A rotation replaces a root that has less time left. `doctor` warns a year before the end.
+const ROOT_RENEWAL: Span = Span::from_days(2 * 365);
+
+/// What a rotation does with the root that clients trust.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Root {
+    /// It stays, unless it is about to expire.
+    Trusted,
+    /// It is replaced.
+    Compromised,
+}
 
 /// All keys that a cluster has had. A rotation adds a generation.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Keyring {
     /// Generation and PEM file. Generation 0 has the keys that single nodes created.
     signing_keys: BTreeSet<(u32, String)>,
+    /// The peer CAs.
     authorities: BTreeSet<Authority>,
+    /// Empty as long as they are the same as the peer CAs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    roots: BTreeSet<Authority>,
     /// Every member has had this generation, so the peer port refuses the certificates of earlier ones.
     trusted_from: u32,
     recovery_key: Option<RecoveryKey>,
@@ -46,6 +65,7 @@ impl Keyring {
         Ok(Self {
             signing_keys: [(1, SigningKey::generate(&fill).1)].into(),
             authorities: [Authority::generate(1, None, now)?].into(),
+            roots: BTreeSet::new(),
             trusted_from: 1,
             recovery_key: Some(RecoveryKey::generate(fill)),
         })
@@ -57,7 +77,7 @@ impl Keyring {
     /// It is damaged, or of a later format.
     pub fn from_json(json: &[u8]) -> Result<Self, Error> {
         match serde_json::from_slice::<Versioned<serde_json::Map<_, _>>>(json)?.format {
-            FORMAT => Ok(serde_json::from_slice(json)?),
+            FORMAT_ONE_LINE | FORMAT => Ok(serde_json::from_slice(json)?),
             other => Err(Error::Format(other)),
         }
     }
@@ -65,7 +85,9 @@ impl Keyring {
     /// The file.
     #[must_use]
     pub fn to_json(&self) -> String {
-        serde_json::to_string_pretty(&Versioned { format: FORMAT, content: self }).expect("it has only text and numbers") + "\n"
+        // The nodes of a cluster that is being upgraded still exchange their keys.
+        let format = if self.roots.is_empty() { FORMAT_ONE_LINE } else { FORMAT };
+        serde_json::to_string_pretty(&Versioned { format, content: self }).expect("it has only text and numbers") + "\n"
     }
 
     /// Equal for equal keyrings.
@@ -78,6 +100,7 @@ impl Keyring {
     pub fn merge(&mut self, other: Self) {
         self.signing_keys.extend(other.signing_keys);
         self.authorities.extend(other.authorities);
+        self.roots.extend(other.roots);
         self.trusted_from = self.trusted_from.max(other.trusted_from);
         self.recovery_key = self.recovery_key.take().max(other.recovery_key);
     }
@@ -88,14 +111,17 @@ impl Keyring {
         self.signing_keys.last().map_or(0, |(generation, _)| *generation)
     }
 
-    /// Adds a generation: a signing key, and a CA if the cluster has one.
+    /// Adds a generation: a signing key, and a peer CA if the cluster has one.
     ///
     /// # Errors
     /// The current CA's key is unusable.
-    pub fn rotate(&mut self, now: Timestamp, fill: impl FnOnce(&mut [u8])) -> Result<(), Error> {
+    pub fn rotate(&mut self, root: Root, now: Timestamp, fill: impl FnOnce(&mut [u8])) -> Result<(), Error> {
         let generation = self.generation() + 1;
-        let authority = self.authority().map(|current| Authority::generate(generation, Some(current), now)).transpose()?;
-        self.authorities.extend(authority);
+        let succeed = |current: Option<&Authority>| current.map(|it| Authority::generate(generation, Some(it), now)).transpose();
+        let replaced = self.authority().filter(|it| root == Root::Compromised || it.expires_at() < now.plus(ROOT_RENEWAL));
+        let (root, peer_ca) = (succeed(replaced)?, succeed(self.authorities.last())?);
+        self.roots = self.roots().iter().cloned().chain(root).collect();
+        self.authorities.extend(peer_ca);
         self.signing_keys.insert((generation, SigningKey::generate(fill).1));
         Ok(())
     }
@@ -121,37 +147,45 @@ impl Keyring {
         self.signing_keys.iter().rev().filter_map(|(_, pem)| SigningKey::from_pem(pem).ok())
     }
 
-    /// The current CA.
-    #[must_use]
-    pub fn authority(&self) -> Option<&Authority> {
-        self.authorities.last()
+    fn roots(&self) -> &BTreeSet<Authority> {
+        if self.roots.is_empty() { &self.authorities } else { &self.roots }
     }
 
-    /// The certificates of all CAs that it has had.
+    /// The current root.
+    #[must_use]
+    pub fn authority(&self) -> Option<&Authority> {
+        self.roots().last()
+    }
+
+    /// The certificates of all roots that it has had.
     pub fn ca_certificates(&self) -> impl Iterator<Item = &str> {
-        self.authorities.iter().map(|authority| &*authority.certificate)
+        self.roots().iter().map(|authority| &*authority.certificate)
     }
 
     /// The CAs that the peer port trusts, as one PEM file.
     #[must_use]
     pub fn peer_cas(&self) -> String {
-        let from = self.trusted_from.min(self.authority().map_or(0, |current| current.generation));
+        let from = self.trusted_from.min(self.authorities.last().map_or(0, |current| current.generation));
         self.authorities.iter().filter(|it| it.generation >= from).map(|it| &*it.certificate).collect()
     }
 
-    /// A certificate for the key `public`, followed by the chain to the earlier CAs. The chain has the key that a join token pins.
+    /// A certificate for the key `public`, followed by the chain to the earlier CAs, and by the current CA's self-signed certificate.
+    /// Clients store that one when they follow a new root, or look for the key that a join token pins.
     ///
     /// # Errors
     /// The cluster has no CA, or a name or the key is invalid.
     pub fn issue(&self, public: &[u8], names: &[String], usage: Usage, now: Timestamp) -> Result<String, Error> {
-        let current = self.authority().ok_or(Error::NoAuthority)?;
+        let line = if usage == Usage::Peer { &self.authorities } else { self.roots() };
+        let current = line.last().ok_or(Error::NoAuthority)?;
         let previous = |authority: &&Authority| {
             let (name, _) = authority.cross_signed.as_ref()?;
-            self.authorities.iter().find(|other| other.name == *name)
+            line.iter().find(|other| other.name == *name)
         };
         let chain = std::iter::successors(Some(current), previous).take(CROSS_SIGNATURES_MAX);
         let chain = chain.map(|it| it.cross_signed.as_ref().map_or(&*it.certificate, |(_, cross_signed)| cross_signed.as_str()));
-        Ok(current.issue(public, names, usage, now)? + &String::from_iter(chain))
+        // It comes last, because OpenSSL tries only the first issuer that it finds.
+        let own = current.cross_signed.is_some().then_some(&*current.certificate);
+        Ok(current.issue(public, names, usage, now)? + &String::from_iter(chain.chain(own)))
     }
 
     /// The key that encrypts it in backups. Only a cluster from `tidegate init` has one.

@@ -14,5 +14,5 @@ mod tests;
 pub use admin_request::AdminRequest;
 pub use authority::{Authority, RENEWAL_INTERVAL, ServerKey, Usage, is_valid_name};
 pub use error::Error;
-pub use keyring::Keyring;
+pub use keyring::{Keyring, Root};
 pub use sealed::RecoveryKey;

@@ -43,11 +43,6 @@ impl Inventory {
             device_tokens: catalog.records().iter().filter(|(_, record)| record.token_sha256().is_some()).count(),
         }
     }
-
-    /// Whether devices would be offered something that a pause does not stop.
-    pub fn has_unpausable_offers(&self) -> bool {
-        !self.completed_releases.is_empty() || !self.overrides.is_empty()
-    }
 }
 
 fn credentials(state: &State) -> Vec<String> {

@@ -1,9 +1,10 @@
 //! Encodes and reads backup files.
 //!
-//! A backup is an immutable state of the configuration, optionally followed by one of the event log, so concurrent writes do not
-//! affect it. It is encoded while it is sent, with backpressure from the client. The fleet state is opaque here.
+//! A backup is an immutable state of the configuration, the journal up to it, and a state of the event log, so concurrent writes do
+//! not affect it. It is encoded while it is sent, with backpressure from the client. The fleet state is opaque here.
 
 mod files;
+mod journal;
 
 use std::io;
 use std::path::Path;
@@ -14,15 +15,17 @@ use tidegate_platform::Vfs;
 use tidegate_store::{BackupEncoder, ClusterId, Fault};
 use tokio::sync::mpsc;
 
+use self::journal::FrozenJournal;
 use crate::codec::{FrozenState, read_state};
 use crate::error::{RequestError, Result};
 use crate::limits::{BACKUP_CHUNK_BYTES, BACKUP_CHUNKS_AHEAD, GROUP};
 use crate::replica::Replica;
 
 pub use self::files::{FILES_DIR, RequiredFile, files_of};
+pub use self::journal::read_journal;
 pub use tidegate_store::{BackupFile, BackupHeader, BackupReader, ContentId, PieceList, PieceStore};
 
-/// Encodes a backup file on a thread of its own, which ends when the receiver is dropped.
+/// Encodes a backup file on a thread of its own, which ends when the receiver is dropped. The journal must have reached `state`.
 pub fn encode_chunks(replica: &Replica, state: State, fleet_state: Option<Box<dyn Frozen>>) -> mpsc::Receiver<Result<Vec<u8>>> {
     let cluster_id = replica.config.cluster_id;
     let header = BackupHeader {
@@ -33,15 +36,22 @@ pub fn encode_chunks(replica: &Replica, state: State, fleet_state: Option<Box<dy
         applied_index: state.applied_index(),
         taken_at_ms: u64::try_from(replica.platform.clock.wall_ms()).unwrap_or(0),
         build: tidegate_platform::build::get().to_owned(),
+        has_journal: true,
         has_fleet_state: fleet_state.is_some(),
     };
     let (sender, chunks) = mpsc::channel(BACKUP_CHUNKS_AHEAD);
-    let work = move || encode(&header, &FrozenState::new(state, cluster_id), fleet_state.as_deref(), &sender);
+    let journal = FrozenJournal { reader: replica.journal.clone(), through: state.applied_index() };
+    let work = move || encode(&header, [&FrozenState::new(state, cluster_id), &journal], fleet_state.as_deref(), &sender);
     replica.platform.spawner.spawn_blocking("backup", Box::new(work));
     chunks
 }
 
-fn encode(header: &BackupHeader, state: &FrozenState, fleet_state: Option<&dyn Frozen>, sender: &mpsc::Sender<Result<Vec<u8>>>) {
+fn encode(
+    header: &BackupHeader,
+    sections: [&dyn Frozen; 2],
+    fleet_state: Option<&dyn Frozen>,
+    sender: &mpsc::Sender<Result<Vec<u8>>>,
+) {
     let disconnected = |_| io::Error::other("the client disconnected");
     let append = |encoder: &mut BackupEncoder, frozen: &dyn Frozen| {
         frozen.write(&mut |record| {
@@ -54,11 +64,11 @@ fn encode(header: &BackupHeader, state: &FrozenState, fleet_state: Option<&dyn F
     };
     let work = || -> io::Result<()> {
         let mut encoder = BackupEncoder::begin(header).map_err(io::Error::other)?;
-        append(&mut encoder, state)?;
-        if let Some(fleet_state) = fleet_state {
-            encoder.begin_fleet_state().map_err(io::Error::other)?;
-            append(&mut encoder, fleet_state)?;
+        for section in sections {
+            append(&mut encoder, section)?;
+            encoder.end_section().map_err(io::Error::other)?;
         }
+        fleet_state.map_or(Ok(()), |fleet_state| append(&mut encoder, fleet_state))?;
         sender.blocking_send(Ok(encoder.finish())).map_err(disconnected)
     };
     if let Err(error) = work() {
@@ -82,6 +92,9 @@ pub enum BackupError {
         #[source]
         source: InstallError,
     },
+    /// The checksums match, but a record of the journal cannot be decoded.
+    #[error("the history and audit log of the backup are not valid")]
+    NoJournal(#[from] prost::DecodeError),
     /// The header does not match the records.
     #[error("{path} has {field} {header} in its header but {found} in its records")]
     Contradiction {
@@ -97,7 +110,7 @@ pub enum BackupError {
 }
 
 /// Reads the configuration of a backup, verifying its checksums and the catalog digest. The returned reader yields the records of
-/// the fleet state, if there is one; the hash of the file is verified after them.
+/// the journal and the fleet state; the hash of the file is verified after them.
 pub fn read_configuration(vfs: &dyn Vfs, path: &Path) -> Result<(BackupReader, State), BackupError> {
     let mut reader = BackupReader::open(vfs, path)?;
     let header = reader.header().clone();

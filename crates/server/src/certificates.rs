@@ -1,4 +1,4 @@
-//! `tls.auto`: the node issues its own certificate with the cluster's CA, at each start, each month and after a rotation.
+//! `tls.auto`: the node issues its own certificates with the cluster's CAs, at each start, each month and after a rotation.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::config::{Config, Tls};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Writes the node's certificate and the CAs of its peers, if it has `tls.auto`. On a full disk, the previous ones stay in use.
+/// Writes the node's certificates and the CAs of its peers, if it has `tls.auto`. On a full disk, the previous ones stay in use.
 ///
 /// # Errors
 /// The data directory has no CA, or there is no certificate.
@@ -72,10 +72,14 @@ fn write(config: &Config, vfs: &dyn Vfs, keyring: &Keyring, now: Timestamp) -> i
     let mut names = Vec::from_iter(hosts.into_iter().chain(config.tls.auto.iter().flatten().cloned()));
     names.sort();
     names.dedup();
-    let (key, path) = (ServerKey::generate().map_err(io::Error::other)?, config.data_dir.join(Tls::AUTO_CERTIFICATE));
-    let chain = keyring.issue(&key.public, &names, Usage::Node, now).map_err(io::Error::other)?;
-    path.parent().map_or(Ok(()), |dir| vfs.create_dir_all(dir))?;
-    vfs.replace(&config.data_dir.join(Tls::AUTO_PEER_CAS), keyring.peer_cas().as_bytes())?;
-    // One file, so that no listener sees a certificate without its key.
-    vfs.replace(&path, (chain + &key.pem).as_bytes())
+    let peer_cas = config.data_dir.join(Tls::AUTO_PEER_CAS);
+    peer_cas.parent().map_or(Ok(()), |dir| vfs.create_dir_all(dir))?;
+    vfs.replace(&peer_cas, keyring.peer_cas().as_bytes())?;
+    for (usage, file) in [(Usage::Peer, Tls::AUTO_PEER_CERTIFICATE), (Usage::Node, Tls::AUTO_CERTIFICATE)] {
+        let key = ServerKey::generate().map_err(io::Error::other)?;
+        let chain = keyring.issue(&key.public, &names, usage, now).map_err(io::Error::other)?;
+        // One file, so that no listener sees a certificate without its key.
+        vfs.replace(&config.data_dir.join(file), (chain + &key.pem).as_bytes())?;
+    }
+    Ok(())
 }

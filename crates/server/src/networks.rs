@@ -57,10 +57,11 @@ pub fn check_files(config: &Config, merged: &Fragment, platform: &Platform) -> V
     problems.extend(webhooks.map(|error| merged.problem("webhooks.file", error.to_string())));
     let no_ca = config.tls.auto.as_ref().and_then(|_| crate::certificates::read_ca(config, &*platform.vfs).err());
     problems.extend(no_ca.map(|error| merged.problem("tls.auto", error.to_string())));
-    let automatic = config.data_dir.join(Tls::AUTO_CERTIFICATE);
+    let automatic = [Tls::AUTO_CERTIFICATE, Tls::AUTO_PEER_CERTIFICATE].map(|file| config.data_dir.join(file));
     for ListenerTls { name: listener, listen, connect } in tls_listeners(&config.tls) {
         // The node writes this file when it starts.
-        if listen.identity.certificate == automatic && !platform.vfs.exists(&automatic).unwrap_or(false) {
+        if automatic.contains(&listen.identity.certificate) && !platform.vfs.exists(&listen.identity.certificate).unwrap_or(false)
+        {
             continue;
         }
         for defect in listen.defects(connect.as_ref(), &platform.vfs, &platform.clock) {

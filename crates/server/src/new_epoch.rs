@@ -32,10 +32,10 @@ const PRINCIPAL: &str = "offline";
 /// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
 pub const PAYLOADS_DIR: &str = tidegate_payloads::STORE_DIR;
 
-/// Options of a restore or recovery. The default leaves the state unchanged and copies the files.
+/// Options of a restore or recovery. The default carries everything over.
 #[derive(Default)]
 pub struct Options<'p> {
-    /// What to stop and revoke first.
+    /// The tokens to create and revoke first. Every product is frozen and every active rollout paused, whatever this says.
     pub precautions: Precautions,
     /// Leave the uploaded files out.
     pub skip_files: bool,
@@ -219,14 +219,20 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, mut options: O
     begin_epoch(&state, &new)?;
     // Opened now, because retention may remove the backup while the files are copied.
     let has_fleet_state = header.has_fleet_state && !options.skip_fleet_state;
-    let reader = has_fleet_state.then(|| BackupReader::open(&*platform.vfs, path)).transpose().map_err(BackupError::from)?;
+    let mut reader = BackupReader::open(&*platform.vfs, path).map_err(BackupError::from)?;
     let dir = create_data_dir(config, platform)?;
     write_keyring(config, platform, &options.keyring)?;
     let files_missing = copy_files(config, platform, &state, &backup::files_of(path), &mut options)?;
-    write_event_log(config, platform, &mut options, |sink| reader.map_or(Ok(()), |reader| copy_fleet_state(reader, sink)))?;
+    reader.configuration().try_for_each(|record| record.map(drop)).map_err(BackupError::from)?;
     let journal = Journal::open(&journal_dir(&config.data_dir))?;
+    journal.set_history_versions(state.settings().history_versions_max.into());
     let (mut writer, journal) = journal::open_inline(journal);
     writer.snapshot_installed(state.applied_index());
+    backup::read_journal(&mut reader, |page| writer.restore(page))?;
+    let mut fleet_state = has_fleet_state.then_some(reader).into_iter().flatten();
+    write_event_log(config, platform, &mut options, |sink| {
+        fleet_state.try_for_each(|record| sink(&record.map_err(io::Error::other)?))
+    })?;
     let cluster = write_epoch(config, platform, &state, &new, &mut writer, &journal, Carried { files_missing, has_fleet_state })?;
     dir.finish().map_err(|source| NewEpochError::Prepare { dir: config.data_dir.clone(), source })?;
     Ok(cluster)
@@ -315,11 +321,6 @@ fn replay_event_log(
     event_log::replay(platform, from, source.cluster_id(), &mut progress)
 }
 
-fn copy_fleet_state(mut reader: BackupReader, sink: &mut RecordSink<'_>) -> io::Result<()> {
-    reader.configuration().try_for_each(|record| record.map(drop)).map_err(io::Error::other)?;
-    reader.try_for_each(|record| sink(&record.map_err(io::Error::other)?))
-}
-
 /// Begins the event log with the records that `fleet_state` writes.
 fn write_event_log(
     config: &Config,
@@ -350,7 +351,8 @@ fn new_epoch(config: &Config, platform: &Platform, origin: Origin, reason: Strin
         origin,
         at,
         as_of: at,
-        precautions: options.precautions.clone(),
+        // A lost write may have been a pause or a withdrawal.
+        precautions: Precautions { pause_rollouts: true, freeze: true, ..options.precautions.clone() },
         principal: Principal::new(PRINCIPAL).expect("letters"),
         request_id: RequestId::new(&format!("epoch-{}", config.epoch)).expect("letters, digits and a dash"),
         reason,

@@ -103,7 +103,9 @@ async fn a_restore_keeps_the_fleet_state_and_reuses_no_revision_or_position() {
 /// Verifies a backup, and returns whether it has the files of a fleet store.
 fn has_store_files(path: &Path) -> bool {
     backup::read(&StdVfs, path, &mut |_, _| {}).unwrap();
-    let first = read_configuration(&StdVfs, path).unwrap().0.next().unwrap().unwrap();
+    let mut reader = read_configuration(&StdVfs, path).unwrap().0;
+    backup::read_journal(&mut reader, drop).unwrap();
+    let first = reader.next().unwrap().unwrap();
     matches!(EventStateRecord::decode(&first[..]).unwrap().kind, Some(event_state_record::Kind::Meta(meta)) if meta.format == 4)
 }
 
@@ -204,13 +206,12 @@ async fn a_recovery_keeps_the_snapshot_and_the_later_entries_of_the_event_log() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_interrupted_restore_starts_no_node_and_can_be_repeated_with_a_backup_of_an_older_client() {
+async fn an_interrupted_restore_starts_no_node_and_can_be_repeated_with_a_backup_without_fleet_state() {
     let (layout, platform) = (Layout::new(1), Platform::system());
     let (running, clients) = start_with_fleet(&layout).await;
-    let (current, older) = (layout.data("current"), layout.data("older"));
+    let (current, bare) = (layout.data("current"), layout.data("bare"));
     fetch(&clients, &current).await;
-    fetch_with(&clients, &older, admin::BackupRequest::default()).await;
-    assert_eq!(std::fs::read(&older).unwrap()[..12], *b"TGBACKUP\x01\0\0\0", "an older client gets the format that it reads");
+    fetch_with(&clients, &bare, admin::BackupRequest { include_fleet_state: Some(false) }).await;
     drop(clients);
     stop(running).await;
 
@@ -221,7 +222,7 @@ async fn an_interrupted_restore_starts_no_node_and_can_be_repeated_with_a_backup
     let failure = Node::start(config.clone(), Platform::system()).await.err().unwrap();
     assert!(matches!(failure, StartFailure::Unfinished(_)), "{failure}");
 
-    assert!(!new_epoch::restore(&config, &platform, &older, Options::default()).unwrap().has_fleet_state);
+    assert!(!new_epoch::restore(&config, &platform, &bare, Options::default()).unwrap().has_fleet_state);
     // A crash just before the marker is removed must not let the next attempt clear a finished directory.
     std::fs::write(layout.data("new/new-epoch.unfinished"), "").unwrap();
     let again = new_epoch::restore(&config, &platform, &current, Options::default()).unwrap_err();

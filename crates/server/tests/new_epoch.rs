@@ -66,7 +66,7 @@ pub async fn stop(running: Vec<Node>) {
 
 /// Fetches a backup as the command line does.
 pub async fn fetch(clients: &Clients, path: &Path) {
-    fetch_with(clients, path, admin::BackupRequest { include_fleet_state: true }).await;
+    fetch_with(clients, path, admin::BackupRequest::default()).await;
 }
 
 pub async fn fetch_with(clients: &Clients, path: &Path, request: admin::BackupRequest) {
@@ -86,6 +86,19 @@ async fn audit(node: &Node) -> Vec<String> {
     let through = node.services().replica.snapshots.load().state.applied_index();
     node.services().replica.journal.wait_for(through, crate::nodes::DEADLINE).await.unwrap();
     node.services().replica.journal.audit(None, 1_000).unwrap().into_iter().map(|row| row.action).collect()
+}
+
+fn product_history(node: &Node) -> Vec<tidegate_proto::storage::v1::HistoryRow> {
+    let product = tidegate_model::ObjectRef::Product(tidegate_model::ProductId::new("os").unwrap());
+    node.services().replica.journal.history(&product, None, 100).unwrap()
+}
+
+/// A new epoch has the rollout of r1 paused and its product frozen.
+async fn assert_stopped(node: &Node, clients: &Clients) {
+    assert!(!clients.check("r0").await.eligible);
+    let catalog = node.services().replica.snapshots.load().state.catalog().clone();
+    assert_eq!(catalog.releases().get("r1").unwrap().body.rollout.state, tidegate_model::RolloutState::Paused);
+    assert!(catalog.holds().get("epoch-2-os").is_some());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -132,7 +145,8 @@ async fn a_restored_cluster_has_higher_versions_and_rejects_old_nodes() {
     let (running, clients) = layout.start().await;
     clients.apply(product(2), "first").await.unwrap();
     clients.publish("r1").await;
-    let path = layout.data("backup");
+    let (path, records) = (layout.data("backup"), audit(&running[0]).await);
+    let revisions = product_history(&running[0]);
     fetch(&clients, &path).await;
     let kept = clients.status().await;
     // Writes after the backup are lost.
@@ -148,9 +162,11 @@ async fn a_restored_cluster_has_higher_versions_and_rejects_old_nodes() {
     ready(&node).await;
     let clients = Clients::to(&node).await;
     let status = clients.status().await;
-    assert_eq!((status.digest.as_str(), status.epoch), (kept.digest.as_str(), 2));
+    assert_eq!((created.source.catalog().digest().to_string(), status.epoch), (kept.digest, 2));
     assert!(status.config_version > last.config_version + (1 << 32), "{status:?}");
-    assert_eq!(clients.check("r0").await.target_release.as_deref(), Some("r1"));
+    assert_stopped(&node, &clients).await;
+    assert!(audit(&node).await.ends_with(&records), "the audit log is restored");
+    assert!(!revisions.is_empty() && product_history(&node) == revisions, "so is the history");
     // A request from before the backup is deduplicated; a new one gets a higher config version.
     clients.apply(product(2), "first").await.unwrap();
     assert_eq!(clients.status().await.config_version, status.config_version);
@@ -215,9 +231,9 @@ async fn a_cluster_recovers_from_one_node_and_rejects_old_nodes() {
     ready(&node).await;
     let clients = Clients::to(&node).await;
     let status = clients.status().await;
-    assert_eq!(status.digest, last.digest);
+    assert_eq!(created.source.catalog().digest().to_string(), last.digest);
     assert!(status.config_version > last.config_version + (1 << 32));
-    assert_eq!(clients.check("r0").await.target_release.as_deref(), Some("r1"));
+    assert_stopped(&node, &clients).await;
     let expected: Vec<String> = std::iter::once("recover as epoch 2".to_owned()).chain(history).collect();
     assert_eq!(audit(&node).await, expected, "the audit goes on where it was");
 

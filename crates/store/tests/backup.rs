@@ -24,6 +24,7 @@ fn header() -> BackupHeader {
         applied_index: 40,
         taken_at_ms: 5,
         build: "test".to_owned(),
+        has_journal: true,
         has_fleet_state: true,
     }
 }

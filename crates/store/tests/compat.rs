@@ -112,7 +112,7 @@ fn identity_of_format_1() {
 }
 
 /// Compares what this build writes with the sample `name`, and reads the sample.
-fn check_backup(name: &str, configuration: &[&[u8]], fleet_state: &[&[u8]]) {
+fn check_backup(name: &str, configuration: &[&[u8]], journal: &[&[u8]], fleet_state: &[&[u8]]) {
     let header = BackupHeader {
         group: 0,
         cluster: IDENTITY.cluster,
@@ -121,13 +121,18 @@ fn check_backup(name: &str, configuration: &[&[u8]], fleet_state: &[&[u8]]) {
         applied_index: 77,
         taken_at_ms: 1_700_000_000_123,
         build: "0.1.0".to_owned(),
+        has_journal: !journal.is_empty(),
         has_fleet_state: !fleet_state.is_empty(),
     };
     let mut encoder = BackupEncoder::begin(&header).unwrap();
     configuration.iter().for_each(|record| encoder.record(record).unwrap());
     let mut written = encoder.take();
-    if header.has_fleet_state {
-        encoder.begin_fleet_state().unwrap();
+    if header.has_journal || header.has_fleet_state {
+        encoder.end_section().unwrap();
+    }
+    if header.has_journal {
+        journal.iter().for_each(|record| encoder.record(record).unwrap());
+        encoder.end_section().unwrap();
     }
     fleet_state.iter().for_each(|record| encoder.record(record).unwrap());
     written.extend(encoder.finish());
@@ -139,17 +144,24 @@ fn check_backup(name: &str, configuration: &[&[u8]], fleet_state: &[&[u8]]) {
     let mut reader = BackupReader::open(&vfs, Path::new("/elsewhere/backup")).unwrap();
     assert_eq!(*reader.header(), header);
     assert_eq!(reader.configuration().map(Result::unwrap).collect::<Vec<_>>(), configuration);
+    assert_eq!(reader.journal().map(Result::unwrap).collect::<Vec<_>>(), journal);
     assert_eq!(reader.map(Result::unwrap).collect::<Vec<_>>(), fleet_state);
 }
 
 #[test]
 fn backup_of_format_1() {
-    check_backup("backup-v1.bin", &[b"one", b"", b"three"], &[]);
+    check_backup("backup-v1.bin", &[b"one", b"", b"three"], &[], &[]);
 }
 
 #[test]
 fn backup_of_format_2() {
-    check_backup("backup-v2.bin", &[b"one", b"two"], &[b"fleet", b"", b"state"]);
+    check_backup("backup-v2.bin", &[b"one", b"two"], &[], &[b"fleet", b"", b"state"]);
+}
+
+#[test]
+fn backup_of_format_3() {
+    check_backup("backup-v3.bin", &[b"one", b"two"], &[b"audit", b"history"], &[b"fleet", b"", b"state"]);
+    check_backup("backup-v3-no-fleet-state.bin", &[b"one"], &[b"audit"], &[]);
 }
 
 #[test]

@@ -476,20 +476,24 @@ pub enum Cluster {
     Webhooks,
     /// Check that all nodes have the same catalog and fleet state; waits up to --timeout for starting nodes
     Verify,
-    /// Take an online backup of the configuration and the fleet state, and with --files of the uploaded files
+    /// Take an online backup of the configuration, the audit log, the fleet state and the uploaded files
     Backup(Backup),
-    /// Restore a backup into a stopped node, which becomes the only voter of a new epoch
+    /// Restore a backup into a stopped node, which becomes the only voter of a new epoch, with all products frozen and all rollouts paused
     Restore(Restore),
     /// Upload files that a running cluster has lost, from a backup
     RestoreFiles {
-        /// A backup taken with --files, its directory, or the data directory of a former node
+        /// A backup, its directory, or the data directory of a former node
         #[arg(value_name = "FILE|DIR")]
         from: PathBuf,
     },
     /// Recover from permanent quorum loss, using the data of one surviving node
     Recover(Recover),
-    /// Replace the CA and the nodes' signing key, e.g. after a node was stolen. Nodes, edges and agents follow by themselves
-    RotateKeys,
+    /// Replace the nodes' signing key and the CA of the peer port; copies of ca.pem stay valid
+    RotateKeys {
+        /// Also replace the root CA, because somebody else may have a node's keys. Devices then need the new ca.pem
+        #[arg(long)]
+        compromised: bool,
+    },
     /// Create an admin token without having one: run it as root on a majority of the nodes, within an hour
     GrantAdmin(setup::GrantAdmin),
     /// Manage API tokens

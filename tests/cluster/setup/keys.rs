@@ -11,23 +11,26 @@ async fn agents_follow_rotations_that_they_missed_and_a_restore_needs_no_root_ke
         r"
         $ sh ship 1.0.0; start-agent m $(cat agent) {service} > /dev/null
         $ cmp file m.installed # retry
-        $ stop-node m; cp m/ca.pem first-ca.pem; cat machine-1/data/tls/node.pem > stolen.pem
-        $ for n in 2 3; do tidegate cluster rotate-keys 2>&1 | grep generation; done
+        $ stop-node m; cp m/ca.pem first-ca.pem; cat machine-1/data/tls/peer.pem > stolen.pem
+        $ for flag in '' --compromised; do tidegate cluster rotate-keys $flag 2>&1 | grep 'generation\|root'; done
         the cluster has the keys of generation 2; take a backup
+        the cluster has a new root; [..]
         the cluster has the keys of generation 3; take a backup
         $ curl -so /dev/null --cacert first-ca.pem --cert stolen.pem https://10.0.0.2:7600 -w '%{{errormsg}}\n' | grep -c alert # retry
         1
         $ sh ship 2.0.0; start-agent m $(cat agent) {service} > /dev/null
         $ cmp file m.installed && ! cmp -s first-ca.pem m/ca.pem # retry
-        $ mkdir backups; tidegate cluster backup backups --files > backup.out 2>&1 || cat backup.out
+        $ sed -n 's/^run this daily: //p' init.out | sh > backup.out 2>&1 || cat backup.out; mv machine-1/data-backups backups
         $ mv .config/tidegate/contexts/tidegate/recovery.key .; grep -o 'PRIVATE KEY-----..[A-Za-z0-9+/]\{{60\}}' machine-1/data/keyring.json | cut -c19- > secrets; wc -l < secrets
-        6
+        8
         $ grep -rlFf secrets backups machine-1 node-1.log
         machine-1/data/keyring.json
         $ for n in 1 2 3; do stop-node $n; done; rm -r machine-? .config keys/root-*.key
         $ set-up 1 tidegate init --restore backups --recovery-key-file recovery.key > init.out || cat init.out
         $ set-up 2 $(grep tgj1.node init.out) | tail -1
         this machine is node 4 of cluster tidegate
+        $ tidegate audit export audit 2> /dev/null && tidegate audit verify audit > /dev/null 2>&1 && grep -c 'keys and root to generation 3' audit
+        2
         $ tidegate delete hold epoch-2-app > /dev/null 2>&1; sh ship 3.0.0
         $ cmp file m.installed # retry
         $ start-agent new $(grep tgj1.agent init.out) {new} > /dev/null
@@ -36,6 +39,24 @@ async fn agents_follow_rotations_that_they_missed_and_a_restore_needs_no_root_ke
         new = service("new"),
     );
     machines.run(&steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openssl_accepts_the_ca_file_and_its_copies_after_any_rotation() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ echo 'openssl s_client -connect 10.0.0.1:7400 -CAfile $1 -verify_return_error < /dev/null > /dev/null 2>&1' > verifies
+        $ ln -s .config/tidegate/contexts/tidegate/ca.pem .; cp ca.pem copy.pem
+        $ for n in 1 2 3 4 5 6 7 8; do tidegate cluster rotate-keys 2> /dev/null || exit; done
+        $ openssl x509 -in machine-1/data/tls/peer.pem -noout -issuer | grep -q 'CA 9' # retry
+        $ tidegate cluster status > /dev/null 2>&1 && cmp ca.pem copy.pem && sh verifies copy.pem
+        $ tidegate cluster rotate-keys --compromised 2> /dev/null
+        $ tidegate cluster status > /dev/null 2>&1 && ! cmp -s ca.pem copy.pem # retry
+        $ sh verifies ca.pem && sh verifies copy.pem # retry
+        $ $(tidegate join-token create agent 2> /dev/null | sed 's/^/start-agent m /') --product app --run > /dev/null
+        $ cmp ca.pem m/ca.pem";
+    machines.run(steps).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -193,7 +193,7 @@ fn versions(nodes: &[NodeProbe]) -> Vec<Finding> {
 }
 
 fn backups(nodes: &[NodeProbe], now: Timestamp) -> Finding {
-    let advice = "schedule `tidegate cluster backup DIR --files`: tidegate explain restore";
+    let advice = "schedule `tidegate cluster backup DIR`: tidegate explain restore";
     let newest = statuses(nodes).filter_map(|status| status.backup_sent_at_ms).max();
     let Some(at_ms) = newest else {
         return Finding::warning("backup", "no running node has served one", advice);

@@ -1,4 +1,4 @@
-//! Health check for forgotten freezes, such as those of `cluster restore --freeze`.
+//! Health check for forgotten freezes, such as those of `cluster restore`.
 
 use tidegate_model::{Hold, HoldKind, HoldScope, Timestamp};
 

@@ -32,6 +32,11 @@ impl Certificate {
         ring::digest::digest(&ring::digest::SHA256, &key).as_ref().try_into().ok()
     }
 
+    /// What its issuer has signed, and the signature.
+    pub(super) fn signed_part(&self) -> Option<(Vec<u8>, Vec<u8>)> {
+        Some((self.0.tbs_certificate().to_der().ok()?, self.0.signature().as_bytes()?.to_vec()))
+    }
+
     /// The common name of its subject.
     pub(super) fn common_name(&self) -> Option<String> {
         Some(self.0.tbs_certificate().subject().common_name().ok()??.value().into_owned())

@@ -192,7 +192,7 @@ impl FromFiles for ConnectTls {
         let builder = ClientConfig::builder_with_provider(provider());
         let builder = builder.with_safe_default_protocol_versions().map_err(TlsError::Versions)?;
         let roots = Arc::new(root_store(&self.authority, &contents[0])?);
-        let followed = is_following(&contents[0]).then(|| self.authority.clone());
+        let followed = is_following(&contents[0]).then(|| (self.authority.clone(), contents[0].clone()));
         let builder = if followed.is_some() || host.known_time.is_some() {
             builder.dangerous().with_custom_certificate_verifier(Arc::new(Verifier::new(roots, followed, host.clone())))
         } else {

@@ -55,6 +55,7 @@ pub async fn fetch_pinned_ca(network: &dyn Network, authority: &str, pin: [u8; 3
     let stream = tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
     let stream = stream.map_err(|error| PinError::Connect(authority.to_owned(), error))?;
     let mut chain = stream.get_ref().1.peer_certificates().unwrap_or_default().iter();
-    let found = chain.find(|der| Certificate::read(der).is_some_and(|read| read.key_pin() == Some(pin)));
+    // The self-signed certificate of a key follows the one that its predecessor has signed.
+    let found = chain.rfind(|der| Certificate::read(der).is_some_and(|read| read.key_pin() == Some(pin)));
     found.map(|der| following_ca_file_of(der)).ok_or_else(|| PinError::OtherCa(authority.to_owned()))
 }

@@ -302,3 +302,29 @@ fn errors_name_the_file() {
     std::fs::write(&binary, dir.authority.der()).unwrap();
     check(KeyPair { certificate: binary.clone(), ..good }, "but binary data (DER or PKCS#12)", &binary);
 }
+
+#[tokio::test]
+async fn a_following_file_takes_only_the_self_signed_certificate_of_the_new_root() {
+    let (old, key) = (TestCa::new(), Key::generate().unwrap());
+    let mut params = CertificateParams::new(Vec::new()).unwrap();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.distinguished_name.push(rcgen::DnType::CommonName, "new");
+    let (cross_signed, new) = (params.signed_by(&key, &old.authority).unwrap().pem(), params.self_signed(&key).unwrap().pem());
+    let forged = params.signed_by(&key, &Issuer::new(params.clone(), Key::generate().unwrap())).unwrap().pem();
+    let (issuer, first, foreign) = (Issuer::new(params, key), old.authority.pem(), TestCa::new().authority.pem());
+    for (stored, last, expected) in [
+        (&first, &new, &new),
+        (&cross_signed, &new, &new),
+        (&first, &forged, &first),
+        (&first, &foreign, &first),
+        (&first, &String::new(), &first),
+    ] {
+        let pair = old.issue_by(&issuer, "server", "node-1", 4_096);
+        std::fs::write(&pair.certificate, std::fs::read_to_string(&pair.certificate).unwrap() + &cross_signed + last).unwrap();
+        std::fs::write(old.path("ca.pem"), following_ca_file(stored)).unwrap();
+        let server = network(Arc::default(), Some(old.listen(pair, ClientCertificates::Ignored)), None).unwrap();
+        let mut listener = server.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        exchange(&mut listener, &network(Arc::default(), None, Some(old.connect(None))).unwrap()).await.unwrap();
+        assert_eq!(std::fs::read_to_string(old.path("ca.pem")).unwrap(), following_ca_file(expected));
+    }
+}

@@ -22,8 +22,8 @@ type Verify = dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>], &ServerName<'_>
 pub(super) struct Verifier(Box<Verify>, WebPkiSupportedAlgorithms);
 
 impl Verifier {
-    /// `followed` is the CA file, if a successor of its CA is to replace it.
-    pub(super) fn new(roots: Arc<RootCertStore>, followed: Option<PathBuf>, host: Host) -> Self {
+    /// `followed` is the CA file with its content, if a successor of its CA is to replace it.
+    pub(super) fn new(roots: Arc<RootCertStore>, followed: Option<(PathBuf, Vec<u8>)>, host: Host) -> Self {
         let algorithms = provider().signature_verification_algorithms;
         Self::with(move |leaf, intermediates, name| {
             // Only the expiry protects against an old key. A certificate that is not valid yet shows that the clock is behind.
@@ -35,8 +35,8 @@ impl Verifier {
             verify_server_cert_signed_by_trust_anchor(&parsed, &roots, intermediates, now, algorithms.all)?;
             verify_server_name(&parsed, name)?;
             host.known_time.iter().for_each(|known| known.saw(leaf_ms));
-            if let Some(path) = &followed
-                && let Some(successor) = successor(&roots, leaf, intermediates, now, algorithms)
+            if let Some((path, content)) = &followed
+                && let Some(successor) = root_file(&parsed, intermediates, content, now, algorithms)
             {
                 match host.vfs.replace(path, successor.as_bytes()) {
                     Ok(()) => tracing::info!(file = %path.display(), "the cluster has rotated its CA; stored the new one"),
@@ -54,17 +54,23 @@ impl Verifier {
     }
 }
 
-/// The CA file of the leaf's issuer, if that is not one of `roots` but descends from one.
-fn successor(
-    roots: &RootCertStore,
-    leaf: &CertificateDer<'_>,
-    intermediates: &[CertificateDer<'_>],
+/// The CA file for the self-signed certificate of a verified leaf's issuer, if the server has sent one that `stored` lacks. OpenSSL
+/// accepts no other kind of certificate as a root.
+fn root_file(
+    leaf: &ParsedCertificate<'_>,
+    sent: &[CertificateDer<'_>],
+    stored: &[u8],
     now: UnixTime,
     algorithms: WebPkiSupportedAlgorithms,
 ) -> Option<String> {
-    let (leaf, usage) = (webpki::EndEntityCert::try_from(leaf).ok()?, webpki::KeyUsage::server_auth());
-    let path = leaf.verify_for_usage(algorithms.all, &roots.roots, intermediates, now, usage, None, None).ok()?;
-    path.intermediate_certificates().next().map(|issuer| following_ca_file_of(&issuer.der()))
+    let root = sent.last()?;
+    let file = Some(following_ca_file_of(root)).filter(|file| file.as_bytes() != stored)?;
+    let mut roots = RootCertStore::empty();
+    roots.add(root.clone()).ok()?;
+    verify_server_cert_signed_by_trust_anchor(leaf, &roots, &[], now, algorithms.all).ok()?;
+    // Anybody can append a certificate to a chain, but only the issuer can sign one for its own key.
+    let (own_key, (signed, signature)) = (webpki::EndEntityCert::try_from(root).ok()?, Certificate::read(root)?.signed_part()?);
+    algorithms.all.iter().any(|algorithm| own_key.verify_signature(*algorithm, &signed, &signature).is_ok()).then_some(file)
 }
 
 pub(super) fn unix_time(ms: i64) -> UnixTime {

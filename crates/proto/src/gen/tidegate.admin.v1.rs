@@ -5,7 +5,7 @@ pub struct GetAuthorityRequest {}
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetAuthorityResponse {
-    /// In PEM format. Empty if the cluster uses certificates of its own.
+    /// The root, in PEM format. Empty if the cluster uses certificates of its own.
     #[prost(string, tag = "1")]
     pub certificate: ::prost::alloc::string::String,
     #[prost(int64, tag = "2")]
@@ -98,6 +98,9 @@ pub struct RotateKeysRequest {
     /// The current generation. If the keys are already past it, nothing changes.
     #[prost(uint32, tag = "1")]
     pub generation: u32,
+    /// Also replace the root.
+    #[prost(bool, tag = "2")]
+    pub is_root_compromised: bool,
 }
 #[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -344,7 +347,7 @@ pub mod access_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Replaces the CA and the nodes' signing key.
+        /// Replaces the nodes' signing key and the CA of the peer port, and on request the root that clients trust.
         pub async fn rotate_keys(
             &mut self,
             request: impl tonic::IntoRequest<super::RotateKeysRequest>,
@@ -502,7 +505,7 @@ pub mod access_service_server {
             tonic::Response<super::RenewEdgeCertificateResponse>,
             tonic::Status,
         >;
-        /// Replaces the CA and the nodes' signing key.
+        /// Replaces the nodes' signing key and the CA of the peer port, and on request the root that clients trust.
         async fn rotate_keys(
             &self,
             request: tonic::Request<super::RotateKeysRequest>,
@@ -3534,10 +3537,10 @@ pub struct NodeDigest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupRequest {
-    /// Also back up the state of the event log: known devices, attempts, event ids, hawkBit actions and reboot slots. The file then
-    /// has format 2, which older builds cannot read. Older nodes, and clusters without an event log, send format 1 regardless.
-    #[prost(bool, tag = "1")]
-    pub include_fleet_state: bool,
+    /// Whether to back up the state of the event log: known devices, attempts, event ids, hawkBit actions and reboot slots. Absent:
+    /// true. With false, the call also works while the event log has no quorum.
+    #[prost(bool, optional, tag = "1")]
+    pub include_fleet_state: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupResponse {

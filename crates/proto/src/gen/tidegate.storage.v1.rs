@@ -20,6 +20,15 @@ pub struct HistoryRow {
     #[prost(uint64, tag = "7")]
     pub version: u64,
 }
+/// The rows of consecutive log entries: one record of a backup.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct JournalPage {
+    #[prost(message, repeated, tag = "1")]
+    pub history: ::prost::alloc::vec::Vec<HistoryRow>,
+    /// Oldest first; at least one.
+    #[prost(message, repeated, tag = "2")]
+    pub audit: ::prost::alloc::vec::Vec<AuditRow>,
+}
 /// A log entry and its result, including rejections. Records are hash-chained.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AuditRow {

@@ -280,6 +280,12 @@ impl JournalWriter {
         self.send(Message::Reached { previous: index, index });
     }
 
+    /// Fills the start of the current gap with rows from a backup.
+    pub fn restore(&self, storage::JournalPage { history, audit }: storage::JournalPage) {
+        let applied_to = audit.last().map_or(0, |row| row.index);
+        self.send(Message::Page(wire::RowsAnswer { history, audit, next_index: 0, applied_to }));
+    }
+
     /// Continues without the rows that are missing now.
     pub fn skip_gap(&self) {
         self.send(Message::SkipGap);

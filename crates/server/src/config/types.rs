@@ -133,6 +133,8 @@ impl Listen {
 impl Tls {
     /// With `tls.auto`: the node's certificate chain and key, in its data directory.
     pub const AUTO_CERTIFICATE: &str = "tls/node.pem";
+    /// Likewise those for the peer port.
+    pub const AUTO_PEER_CERTIFICATE: &str = "tls/peer.pem";
     /// Likewise the CAs of its peers.
     pub const AUTO_PEER_CAS: &str = "tls/peer-ca.pem";
 

@@ -252,7 +252,8 @@ impl Validator<'_> {
         let (mut cert, mut key) = (self.path(&key_of("cert")), self.path(&key_of("key")));
         let mut ca_path = ca.and_then(|ca| self.path(&key_of(ca)));
         if let (Some(dir), None, None) = (auto, &cert, &key) {
-            (cert, key) = (Some(dir.join(Tls::AUTO_CERTIFICATE)), Some(dir.join(Tls::AUTO_CERTIFICATE)));
+            let file = dir.join(if listener == "peer" { Tls::AUTO_PEER_CERTIFICATE } else { Tls::AUTO_CERTIFICATE });
+            (cert, key) = (Some(file.clone()), Some(file));
             ca_path = ca_path.or_else(|| (listener == "peer").then(|| dir.join(Tls::AUTO_PEER_CAS)));
         }
         let is_admin = listener == "admin";

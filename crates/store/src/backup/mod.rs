@@ -1,4 +1,4 @@
-//! Backups: the state of the configuration, and optionally that of the fleet, in a self-describing file.
+//! Backups: the state of the configuration, the journal and the state of the fleet, in a self-describing file.
 //!
 //! [`BackupEncoder`] produces the byte stream, [`BackupFile`] stores it atomically, and [`BackupReader`] reads it. The records
 //! are those of snapshots, and opaque here.
@@ -40,8 +40,8 @@ impl BackupEncoder {
         Ok(())
     }
 
-    /// Ends the records of the configuration, none of which may be empty. Call it once if the header announces fleet state.
-    pub fn begin_fleet_state(&mut self) -> Result<(), Fault> {
+    /// Ends the records of the configuration, and then those of the journal. None of them may be empty.
+    pub fn end_section(&mut self) -> Result<(), Fault> {
         self.record(&[])
     }
 
@@ -76,9 +76,15 @@ impl BackupReader {
         Self::after_header(OpenFile::open(vfs, path, OpenMode::Read)?, format::FIXED, format::rest, format::decode)
     }
 
-    /// The records of the configuration. After them, the reader itself yields those of the fleet state.
+    /// The records of the configuration. Those of the [journal](Self::journal) follow.
     pub fn configuration(&mut self) -> impl Iterator<Item = Result<Vec<u8>, Fault>> {
-        let has_fleet_state = self.header().has_fleet_state;
-        self.take_while(move |record| !(has_fleet_state && record.as_ref().is_ok_and(Vec::is_empty)))
+        let has_end = self.header().has_journal || self.header().has_fleet_state;
+        self.take_while(move |record| !(has_end && record.as_ref().is_ok_and(Vec::is_empty)))
+    }
+
+    /// The records of the journal, if the backup has one. After them, the reader itself yields those of the fleet state.
+    pub fn journal(&mut self) -> impl Iterator<Item = Result<Vec<u8>, Fault>> {
+        let section = self.header().has_journal.then_some(self);
+        section.into_iter().flatten().take_while(|record| !record.as_ref().is_ok_and(Vec::is_empty))
     }
 }

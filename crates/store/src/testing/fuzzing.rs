@@ -97,6 +97,7 @@ pub fn backup_header() -> BackupHeader {
         applied_index: 9,
         taken_at_ms: 1_700_000_000_000,
         build: "0.1.0".to_owned(),
+        has_journal: true,
         has_fleet_state: true,
     }
 }

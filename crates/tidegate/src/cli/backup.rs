@@ -8,16 +8,13 @@ use crate::settings::NodeSettings;
 
 #[derive(Debug, Args)]
 pub struct Backup {
-    /// File to create, or a directory for a timestamped backup
+    /// File to create, or a directory for a timestamped backup. Uploaded files go to tidegate-files/ beside it, incrementally
     #[arg(value_name = "FILE|DIR")]
     pub file: PathBuf,
-    /// Include uploaded files, incrementally, in tidegate-files/ beside the backup
-    #[arg(long)]
-    pub files: bool,
     /// Keep the newest N timestamped backups in DIR, and the files that remaining backups need
     #[arg(long, value_name = "N", conflicts_with = "verify", value_parser = clap::value_parser!(u16).range(1..))]
     pub keep: Option<u16>,
-    /// Leave out known devices, install outcomes, hawkBit actions and reboot slots; older builds can restore such a backup
+    /// Leave out known devices, install outcomes, hawkBit actions and reboot slots, to back up while the event log has no quorum
     #[arg(long, conflicts_with = "verify")]
     pub no_fleet_state: bool,
     /// Verify an existing backup (the newest in DIR) and its files, offline
@@ -59,12 +56,6 @@ pub struct Recover {
 // Shared by `restore` and `recover`.
 #[derive(Debug, Default, Args)]
 pub struct EpochOptions {
-    /// Start with every active rollout paused
-    #[arg(long)]
-    pub pause_rollouts: bool,
-    /// Start with a freeze hold on every product; also stops completed releases and overrides
-    #[arg(long)]
-    pub freeze: bool,
     /// Revoke this API token before the cluster starts (repeatable)
     #[arg(long, value_name = "NAME")]
     pub revoke_token: Vec<String>,

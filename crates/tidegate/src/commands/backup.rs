@@ -26,35 +26,30 @@ const NAMED_MAX: usize = 20;
 /// Takes a backup. It gets its name only after its files, so an interrupted run leaves nothing that looks complete.
 pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outcome {
     let target = &arguments.file;
-    if (arguments.keep.is_some() || target.as_os_str().as_encoded_bytes().ends_with(b"/")) && !target.is_dir() {
+    let is_directory = arguments.keep.is_some() || target.as_os_str().as_encoded_bytes().ends_with(b"/");
+    let directory = if is_directory { Some(&**target) } else { target.parent().filter(|parent| *parent != Path::new("")) };
+    if let Some(missing) = directory.filter(|directory| !directory.is_dir()) {
         // It is never created: it may be a volume that is not mounted.
-        return Err(Failure::usage(format!("{} must be a directory; create it first", target.display())));
+        return Err(Failure::usage(format!("{} must be a directory; create it first", missing.display())));
     }
     let path = if target.is_dir() { directory::new_name(target).await } else { target.clone() };
     let store_path = backup::files_of(&path);
-    let needs_store = arguments.files || arguments.keep.is_some() && store_path.exists();
-    // A missing parent is reported by `fetch_state`, never created: it may be a volume that is not mounted.
-    let locked = (needs_store && path.with_file_name(".").is_dir()).then(|| LockedStore::open(&store_path)).transpose()?;
+    let locked = LockedStore::open(&store_path)?;
     let file = fetch_state(client, &path, arguments).await?;
     let (_, state) =
         backup::read_configuration(&*Platform::system().vfs, file.partial_path()).map_err(|error| unreadable(&error))?;
     let required = RequiredFile::of_catalog(state.catalog());
-    let missing = match locked.as_ref().filter(|_| arguments.files) {
-        Some(locked) => Some(transfer::download(client, &locked.store, &required).await?),
-        None => None,
-    };
+    let missing = transfer::download(client, &locked.store, &required).await?;
     let keys_path = keys::save(client, &path).await?;
     let header = file.finish_with(&mut progress::reporter("verifying the backup")).map_err(|fault| unreadable(&fault.into()))?;
-    if !header.has_fleet_state && !arguments.no_fleet_state {
-        note("warning: the node sent no fleet state: it runs an older build, or the cluster has no event log yet");
-    }
     // An incomplete backup ends here: older ones may hold the last copy of a file.
-    report(output, &path, &header, &state, missing.as_deref())?;
-    let companions = Vec::from_iter(keys_path.iter().chain(missing.and(Some(&store_path))).map(|path| path.display()));
+    report(output, &path, &header, &state, &missing)?;
+    let stores = keys_path.iter().chain((!required.is_empty()).then_some(&store_path));
+    let companions = Vec::from_iter(stores.map(|path| path.display()));
     if !companions.is_empty() && !target.is_dir() {
         note(format!("a restore also needs {}", abridged(&companions)));
     }
-    arguments.keep.map_or(Ok(()), |keep| directory::prune(target, &path, keep.into(), locked.as_ref()))
+    arguments.keep.map_or(Ok(()), |keep| directory::prune(target, &path, keep.into(), &locked))
 }
 
 /// Verifies a backup and its files by reading them in full.
@@ -66,9 +61,7 @@ pub fn verify(output: Output, arguments: &Backup) -> Outcome {
         note("warning: this backup has no fleet state");
     }
     let store = PieceStore::for_reading(Platform::system().vfs, &store_path);
-    let has_files = arguments.files || store_path.exists();
-    let missing = has_files.then(|| transfer::absent(&store, &RequiredFile::of_catalog(state.catalog()))).transpose()?;
-    report(output, &path, &header, &state, missing.as_deref())
+    report(output, &path, &header, &state, &transfer::absent(&store, &RequiredFile::of_catalog(state.catalog()))?)
 }
 
 /// Reads and verifies the state in a backup file.
@@ -98,10 +91,9 @@ async fn fetch_state(client: &Client, path: &Path, arguments: &Backup) -> Outcom
     Ok(file)
 }
 
-/// Prints what a backup holds, and fails if files are missing. `missing` is `None` for a backup without files.
-fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, missing: Option<&[RequiredFile]>) -> Outcome {
+/// Prints what a backup holds, and fails if files are missing.
+fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, missing: &[RequiredFile]) -> Outcome {
     let required = RequiredFile::of_catalog(state.catalog()).len();
-    let missing_count = missing.map_or(required, <[_]>::len);
     let value = map([
         ("file", text(path.display().to_string())),
         ("cluster_id", text(header.cluster.to_string())),
@@ -113,16 +105,13 @@ fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, mis
         ("digest", text(state.catalog().digest().to_string())),
         ("build", text(&header.build)),
         ("fleet_state", Value::Bool(header.has_fleet_state)),
-        ("files", number((required - missing_count) as u64)),
-        ("files_missing", number(missing_count as u64)),
+        ("audit_log", Value::Bool(header.has_journal)),
+        ("files", number((required - missing.len()) as u64)),
+        ("files_missing", number(missing.len() as u64)),
     ]);
     print(output, &value, &columns("epoch, config_version, taken=taken_at, objects, build"));
-    match missing {
-        Some(missing @ [_, ..]) => return Err(incomplete(path, missing)),
-        None if required > 0 => {
-            note(format!("warning: this backup does not include uploaded files ({required} in use); back up with --files"));
-        }
-        Some([]) | None => {}
+    if !missing.is_empty() {
+        return Err(incomplete(path, missing));
     }
     note(format!("{} is verified", path.display()));
     Ok(())

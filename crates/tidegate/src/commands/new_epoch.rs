@@ -79,13 +79,7 @@ fn begin(
     // Write the secret first, so that a write error cannot lock the operator out.
     let write_secret = |path| token::write_secret("--new-admin-token", path);
     let admin_token = flags.new_admin_token.as_deref().map(write_secret).transpose()?.map(|hash| (admin_name(config), hash));
-    let precautions = Precautions {
-        pause_rollouts: flags.pause_rollouts,
-        freeze: flags.freeze,
-        admin_token,
-        revoked_tokens,
-        ..Precautions::default()
-    };
+    let precautions = Precautions { admin_token, revoked_tokens, ..Precautions::default() };
     let mut progress = reporter();
     create(Options {
         precautions,
@@ -180,7 +174,7 @@ pub fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &N
         ("files_missing", number(cluster.files_missing.len() as u64)),
         ("contents", inventory::value(&inventory)),
         ("fleet_state", Value::Bool(cluster.has_fleet_state)),
-        ("paused", Value::List(inventory.active_rollouts.iter().filter(|_| flags.pause_rollouts).map(text).collect())),
+        ("paused", Value::List(inventory.active_rollouts.iter().map(text).collect())),
         ("freeze_holds", Value::List(cluster.freezes.iter().map(|hold| text(hold.as_str())).collect())),
     ]);
     print(output, &value, &columns("node, epoch, config_version_before, config_version, objects"));
@@ -204,19 +198,12 @@ fn note_next_steps(config: &Config) {
 }
 
 fn report_precautions(config: &Config, flags: &EpochOptions, cluster: &NewCluster, inventory: &Inventory) {
-    let has_rollouts = !inventory.active_rollouts.is_empty();
     note("warning: later pauses, withdrawals, recalls, holds and token revocations are lost; repeat them");
-    if flags.pause_rollouts && has_rollouts {
+    if !inventory.active_rollouts.is_empty() {
         note("paused the active rollouts; after review: tidegate resume PRODUCT");
     }
     for hold in &cluster.freezes {
         note(format!("froze a product; after review: tidegate delete hold {hold}"));
-    }
-    if !flags.freeze && !flags.pause_rollouts && has_rollouts {
-        note("warning: the active rollouts continue as soon as the node starts (see --pause-rollouts)");
-    }
-    if !flags.freeze && inventory.has_unpausable_offers() {
-        note("warning: the completed releases and overrides are offered as soon as the node starts (see --freeze)");
     }
     flags.revoke_token.iter().for_each(|name| note(format!("revoked token {name}")));
     if let Some(path) = &flags.new_admin_token {

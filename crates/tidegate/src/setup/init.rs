@@ -36,7 +36,7 @@ const INVITATIONS: [(JoinRole, u64, &str); 3] = [
     (JoinRole::Edge, 1, "Add an edge, if devices are far away:"),
 ];
 
-/// Creates the cluster, or finishes that, and prints new join commands.
+/// Creates the cluster, or finishes that, schedules its backup, and prints new join commands.
 pub async fn init(global: &Global, arguments: &Init) -> Outcome {
     let (machine, admin) = (Machine::new(&arguments.machine, NODE)?, admin_name(arguments)?);
     // It fails now if there is no place for the credential.
@@ -79,6 +79,7 @@ pub async fn init(global: &Global, arguments: &Init) -> Outcome {
     if context.file("recovery.key").exists() {
         note(format!("move {} off this machine: a restore needs it", context.file("recovery.key").display()));
     }
+    super::daily_backup::schedule(&machine, &config, &context, &client).await?;
     invite(&client, global.output, &context).await
 }
 
@@ -116,7 +117,7 @@ fn create(global: &Global, machine: &Machine<'_>, arguments: &Init) -> Outcome<C
 }
 
 fn restore(output: Output, config: &Config, backup: &Path, arguments: &Init) -> Outcome {
-    let options = EpochOptions { pause_rollouts: true, freeze: true, ..EpochOptions::default() };
+    let options = EpochOptions::default();
     let cluster = new_epoch::restore_into(config, backup, arguments.recovery_key_file.as_deref(), &options)?;
     if output == Output::Table {
         new_epoch::report(output, config, &options, &cluster);
@@ -153,8 +154,7 @@ fn request_admin(global: &Global, config: &Config, keyring: &Keyring, found: Opt
         .recovery_key()
         .filter(|_| config.epoch == 1)
         .map_or(Ok(()), |key| context.write("recovery.key", &format!("{key}\n")))?;
-    let endpoint = format!("https://{}", config.advertise.admin.clone().unwrap_or_else(|| config.listen.admin.to_string()));
-    context.save(&Global { endpoint: vec![endpoint], ca: None, cert: None, key: None, ..global.clone() })?;
+    context.save(&Global { endpoint: vec![node::admin_url(config)], ca: None, cert: None, key: None, ..global.clone() })?;
     let hash = secret_hash(files::secret_text(&context.file("token"))?.trim().as_bytes());
     write_data_file(&config.data_dir, AdminRequest::FILE, &AdminRequest::new(admin, hash, time::now()).to_json())?;
     Ok(context)

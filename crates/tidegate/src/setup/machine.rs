@@ -95,8 +95,7 @@ impl<'a> Machine<'a> {
 
     /// Starts the packaged unit. Returns false if the user has to run `command`.
     pub fn start(&self, command: &str) -> Outcome<bool> {
-        let is_packaged = self.config_dir() == Path::new(PACKAGED_CONFIG_DIR) && self.data_dir == Path::new(self.unit.data_dir);
-        if self.flags.no_start || !is_packaged || !systemd::has_unit(self.unit.name) {
+        if !self.has_packaged(self.unit.name) {
             note(format!("start it with: {command}"));
             return Ok(false);
         }
@@ -107,7 +106,13 @@ impl<'a> Machine<'a> {
         Ok(true)
     }
 
-    fn config_dir(&self) -> &Path {
+    /// Whether the package has this unit, and it is for the directories in use.
+    pub fn has_packaged(&self, unit: &str) -> bool {
+        let is_packaged = self.config_dir() == Path::new(PACKAGED_CONFIG_DIR) && self.data_dir == Path::new(self.unit.data_dir);
+        !self.flags.no_start && is_packaged && systemd::has_unit(unit)
+    }
+
+    pub fn config_dir(&self) -> &Path {
         self.config_file.parent().unwrap_or(Path::new("/"))
     }
 }

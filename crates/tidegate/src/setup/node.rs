@@ -87,6 +87,10 @@ pub fn configuration(machine: &Machine<'_>, host: &str, member: &Membership<'_>)
     )
 }
 
+pub fn admin_url(config: &Config) -> String {
+    format!("https://{}", config.advertise.admin.clone().unwrap_or_else(|| config.listen.admin.to_string()))
+}
+
 pub fn unfinished_file(config: &Config) -> PathBuf {
     config.data_dir.join(UNFINISHED)
 }

@@ -68,14 +68,13 @@ pub fn resolve(path: &Path) -> Outcome<PathBuf> {
 }
 
 /// Keeps `taken` and the newest other time-named backups, `keep` in total, and the files that any remaining backup needs.
-pub fn prune(directory: &Path, taken: &Path, keep: usize, locked: Option<&LockedStore>) -> Outcome {
+pub fn prune(directory: &Path, taken: &Path, keep: usize, LockedStore { store, .. }: &LockedStore) -> Outcome {
     let entries = files::entries(directory)?;
-    let interrupted = entries.iter().filter(|entry| locked.is_some() && is_time_named(entry, PARTIAL_SUFFIX));
+    let interrupted = entries.iter().filter(|entry| is_time_named(entry, PARTIAL_SUFFIX));
     for old in surplus(&entries, taken, keep).into_iter().chain(interrupted) {
         std::fs::remove_file(old).with_context(|| format!("cannot remove {}", old.display()))?;
         note(format!("{} removed", old.display()));
     }
-    let Some(LockedStore { store, .. }) = locked else { return Ok(()) };
     match referenced_files(&files::entries(directory)?).and_then(|kept| Ok(store.retain(&kept)?)) {
         Ok(0) => {}
         Ok(count) => note(format!("files that no backup needs any more: {count} removed")),

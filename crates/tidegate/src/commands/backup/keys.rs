@@ -12,10 +12,7 @@ use crate::files;
 
 /// Stores them, if the cluster has a recovery key, and returns the path.
 pub async fn save(client: &Client, backup: &Path) -> Outcome<Option<PathBuf>> {
-    let response = match client.export_keys().await {
-        Err(error) if error.code() == "UNIMPLEMENTED" => return Ok(None),
-        response => response?,
-    };
+    let response = client.export_keys().await?;
     let Some(name) = Path::new(&response.file_name).file_name() else { return Ok(None) };
     let path = backup.with_file_name(name);
     Platform::system().vfs.replace(&path, &response.sealed).with_context(|| format!("cannot write {}", path.display()))?;

@@ -110,7 +110,7 @@ pub async fn restore_files(client: &Client, from: &Path) -> Outcome {
         vec![from.join(FILES_DIR), from.join(PAYLOADS_DIR), from.to_owned()]
     };
     let directory = candidates.iter().find(|directory| directory.join("lists").is_dir()).ok_or_else(|| {
-        Failure::usage(format!("{} contains no readable files: specify a --files backup or a data directory", from.display()))
+        Failure::usage(format!("{} contains no readable files: specify a backup or a data directory", from.display()))
     })?;
     let store = PieceStore::for_reading(Platform::system().vfs, directory);
     let bundles = lookup::list::<Bundle>(client, ObjectKind::Bundle, None).await?;

@@ -1,7 +1,7 @@
 name: what cannot mean anything is refused and changes nothing
 start: "2026-01-01T00:00:00Z"
 objects:
-  - {kind: product, id: os, default_cohort: stable, allow_unregistered: true}
+  - {kind: product, id: os, version_scheme: semver, default_cohort: stable, allow_unregistered: true}
   - {kind: cohort, id: stable, product: os}
   - {kind: bundle, id: b0, product: os, version: 1.0.0}
   - {kind: bundle, id: b1, product: os, version: 2.0.0}

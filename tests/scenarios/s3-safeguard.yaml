@@ -28,4 +28,4 @@ steps:
   - check: {device: d2, release: r0}
     expect: {target_release: r1, trace_has: RECALLED}
   - apply: [{kind: bundle, id: b2, product: os, version: 3.0.0, recalled: false}]
-    expect_error: IMMUTABLE
+  - expect_object: {kind: bundle, id: b2, recalled: true}

@@ -1,7 +1,7 @@
 name: a version that exactly one release has tells where a device is
 start: "2026-01-01T00:00:00Z"
 objects:
-  - {kind: product, id: lamp, default_cohort: home, allow_unregistered: true}
+  - {kind: product, id: lamp, version_scheme: semver, default_cohort: home, allow_unregistered: true}
   - {kind: cohort, id: home, product: lamp}
   - {kind: bundle, id: l1, product: lamp, version: 1.0.0}
   - {kind: bundle, id: l2, product: lamp, version: 1.1.0}
@@ -33,8 +33,8 @@ steps:
   - check: {device: d, version: 1.0.0}
     expect: {target_release: lamp-2}
   # The product may say no.
-  - apply: [{kind: product, id: lamp, default_cohort: home, allow_unregistered: true, version_identifies_release: false}]
+  - apply: [{kind: product, id: lamp, version_scheme: semver, default_cohort: home, allow_unregistered: true, version_identifies_release: false}]
   - check: {device: d, version: 1.1.0}
     expect: {eligible: false, reason: POSITION_UNKNOWN}
-  - apply: [{kind: product, id: lamp, default_cohort: home, allow_unregistered: true, poll_interval: 10m}]
-  - expect_object: {kind: product, id: lamp, version_identifies_release: false}
+  - apply: [{kind: product, id: lamp, version_scheme: semver, default_cohort: home, allow_unregistered: true, poll_interval: 10m}]
+  - expect_object: {kind: product, id: lamp, version_identifies_release: true}

@@ -1,7 +1,7 @@
 name: a version means the same however a device writes it, and is never a reason to go back
 start: "2026-01-01T00:00:00Z"
 objects:
-  - {kind: product, id: meter, default_cohort: grid, allow_unregistered: true}
+  - {kind: product, id: meter, version_scheme: semver, default_cohort: grid, allow_unregistered: true}
   - {kind: cohort, id: grid, product: meter}
   - {kind: bundle, id: m1, product: meter, version: v1.4}
   - {kind: bundle, id: m2, product: meter, version: 1.5.0}

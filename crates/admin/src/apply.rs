@@ -2,7 +2,7 @@
 
 use prost::Message;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
-use tidegate_model::{Catalog, CatalogChange, Command, ObjectRef};
+use tidegate_model::{Catalog, CatalogChange, Command, Document, ObjectRef};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::storage::v1::HistoryRow;
 use tidegate_proto::types::v1 as types;
@@ -15,6 +15,7 @@ use crate::fields::{number_token, page_size};
 use crate::limits::{EXPORT_BUFFER_MAX, STREAM_BYTES_MAX, STREAM_OBJECTS_MAX};
 use crate::pages::Filter;
 use crate::stream::{ResponseStream, spawn_stream};
+use crate::warnings;
 
 impl Admin {
     /// Applies documents atomically.
@@ -37,12 +38,18 @@ impl Admin {
         refuse_too_large(&request.commands)?;
         let commands: Result<Vec<Command>> = request.commands.into_iter().map(codec::command_in).collect();
         let command = Command::Batch(commands?);
-        let outcome = self.submit(caller, &request.request_id, command, request.dry_run).await?;
+        let (outcome, merged) = if request.dry_run && command.parts().iter().any(|part| matches!(part, Command::Merge(_))) {
+            let run = self.dry_run(caller, &request.request_id, command).await?;
+            (warnings::dry_outcome(&run), run.changes.iter().filter_map(written_spec).collect())
+        } else {
+            (self.submit(caller, &request.request_id, command, request.dry_run).await?, Vec::new())
+        };
         Ok(admin::BatchResponse {
             config_version: outcome.config_version,
             objects: outcome.objects,
             warnings: outcome.warnings,
             dry_run: request.dry_run,
+            merged,
         })
     }
 
@@ -90,6 +97,11 @@ impl Admin {
             responses.send(admin::ExportResponse { config_version, objects: chunk.objects }).await
         }))
     }
+}
+
+fn written_spec(change: &CatalogChange) -> Option<types::Document> {
+    let CatalogChange::Put(object) = change else { return None };
+    Some((&Document { spec: object.wanted(), expected_version: None }).into())
 }
 
 /// Rejects early what cannot fit a log entry, because the exact size requires a slow conversion. That may drop repeated strings,

@@ -73,8 +73,7 @@ pub(crate) fn foreign_files(caller: &Caller, catalog: &Catalog, files: BTreeSet<
 }
 
 fn named_files(command: &Command) -> BTreeSet<String> {
-    let documents =
-        command.parts().iter().flat_map(|part| if let Command::Apply(documents) = part { &documents[..] } else { &[] });
+    let documents = command.parts().iter().flat_map(Command::documents);
     let files =
         documents.flat_map(|document| if let Spec::Bundle(bundle) = &document.spec { &bundle.artifacts[..] } else { &[] });
     files.map(|file| file.sha256.to_ascii_lowercase()).collect()

@@ -74,6 +74,3 @@ pub const JOIN_ATTEMPTS_MAX: usize = 32;
 pub const EDGE_NAMES_MAX: usize = 8;
 /// Pieces whose upload by a scoped token a node remembers. At the limit it forgets all, and an upload in progress must be repeated.
 pub const UPLOADED_PIECES_MAX: usize = 200_000;
-
-/// Device records of one write that are compared with what their devices report. Further ones cause no warning.
-pub(crate) const CHECKED_RECORDS_MAX: usize = 1_000;

@@ -10,7 +10,6 @@ use tidegate_proto::types::v1::object_ref::Kind;
 use tidegate_replica::{DryRun, RequestError};
 
 use crate::access::Backends;
-use crate::limits::CHECKED_RECORDS_MAX;
 use crate::{downgrades, endpoints};
 
 /// Adds the warnings about a write, given the catalog `after` it.
@@ -30,22 +29,7 @@ fn of_publications(
     let mut warnings = publications.warnings(outcome, after);
     warnings.extend(publications.skipped_failures(|| node.events.evidence()));
     warnings.extend(publications.offline_devices(after, &node.events.releases_with_offline_devices()));
-    warnings.iter().map(types::Warning::from).chain(ignored_attributes(node, outcome, after)).collect()
-}
-
-/// The first written device record that lacks an attribute, such as `env`, by which its device was placed until now.
-fn ignored_attributes(node: &Backends, outcome: &types::Outcome, after: &Catalog) -> Option<types::Warning> {
-    let written = outcome.objects.iter().filter(|object| object.effect() != types::Effect::Unchanged);
-    let names = written.filter_map(|object| object.object.as_ref()).filter(|name| matches!(name.kind, Some(Kind::Device(_))));
-    names.take(CHECKED_RECORDS_MAX).find_map(|name| {
-        let ObjectRef::Device(product, key) = ObjectRef::try_from(name.clone()).ok()? else { return None };
-        let ignored = tidegate_controller::ignored_attributes(after, &node.events.evidence(), &product, &key).join(", ");
-        let message = format!(
-            "device {key} reports {ignored}, which no longer counts because its record lacks it, so it may change its cohort or stage; \
-             add that to the record's `attributes`, and check the other records"
-        );
-        (!ignored.is_empty()).then(|| types::Warning { code: "ATTRIBUTE_IGNORED".to_owned(), object: Some(name.clone()), message })
-    })
+    warnings.iter().map(types::Warning::from).collect()
 }
 
 /// A write that awaits review has no outcome, so its proposer gets the warnings with the refusal.

@@ -9,9 +9,8 @@ use axum::routing::{MethodRouter, get, post};
 use tidegate_admin::{Admin, Caller};
 use tidegate_manifest::limits::MANIFEST_BYTES_MAX;
 use tidegate_manifest::print::{Value, view};
-use tidegate_manifest::reconcile::Desired;
 use tidegate_manifest::{ManifestError, Source, text};
-use tidegate_model::{Catalog, Command, ObjectKind, ObjectRef};
+use tidegate_model::{Command, ObjectKind, ObjectRef};
 use tidegate_proto::admin::v1::Consistency;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
@@ -55,17 +54,11 @@ async fn apply(admin: &Admin, caller: &Caller, parameters: &[(String, String)], 
     let body =
         body.map_err(|error| RequestError::field("body", "", format!("must have at most {MANIFEST_BYTES_MAX} bytes: {error}")))?;
     let text = text::read(&body).map_err(|error| RequestError::field("body", "", error.to_string()))?;
-    let located = tidegate_manifest::parse_desired(&[Source { name: "body".to_owned(), text }]).map_err(violations)?;
+    let located = tidegate_manifest::parse_manifests(&[Source { name: "body".to_owned(), text }]).map_err(violations)?;
     if located.is_empty() {
         return Err(RequestError::field("body", "", "must have at least one manifest"));
     }
-    let depends_on_state = located.iter().any(|located| located.value.depends_on_state());
-    let catalog = if depends_on_state { admin.catalog(caller).await? } else { Catalog::default() };
-    let resolve = |desired: Desired| {
-        let stored = catalog.get(&desired.document().spec.reference(caller.principal()));
-        desired.resolve(stored.as_ref())
-    };
-    let command = Command::Apply(located.into_iter().map(|located| resolve(located.value)).collect());
+    let command = Command::Merge(located.into_iter().map(|located| located.value).collect());
     let outcome = admin.submit(caller, &request_id, command, is_dry_run).await?;
     Ok(outcome_json(&outcome, is_dry_run))
 }

@@ -101,6 +101,19 @@ impl Client {
         written(response.config_version, response.objects, response.warnings)
     }
 
+    /// A dry run of a batch with a [`Command::Merge`]. It also returns each object that would be written, as a whole.
+    ///
+    /// # Errors
+    /// As for [`apply`](Self::apply).
+    pub async fn preview_merge(&self, commands: &[Command], request_id: &RequestId) -> Result<(Written, Vec<Document>), Error> {
+        let commands = commands.iter().map(types::Command::from).collect();
+        let message = admin::BatchRequest { commands, request_id: request_id.to_string(), dry_run: true };
+        let response = self.call(Kind::Write(request_id), &message, rpc!(ApplyServiceClient::batch)).await?;
+        let merged =
+            response.merged.into_iter().map(Document::try_from).collect::<Result<_, _>>().map_err(Error::bad_response)?;
+        Ok((written(response.config_version, response.objects, response.warnings)?, merged))
+    }
+
     /// Removes one object.
     ///
     /// # Errors

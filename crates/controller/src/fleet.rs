@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use tidegate_eligibility::Membership;
 use tidegate_eligibility::targets::{Restriction, Targeting, Targets};
-use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, DeviceRecord, HoldKind, Product, ProductId, Release, ReleaseId};
 
 use crate::adaptive::Habits;
@@ -78,14 +77,10 @@ impl<'a> Known<'a> {
         self.seen?.facts.attribute(name)
     }
 
-    /// An attribute as decisions see it: authoritative attributes of a registered device come only from its record.
+    /// An attribute as decisions see it.
     pub(crate) fn resolved_attribute(&self, name: &str) -> Option<&'a str> {
-        let Some(record) = self.record else { return self.reported(name) };
-        let recorded = || record.attribute(name);
-        if name == "cohort" {
-            return record.cohort().or_else(recorded);
-        }
-        if AUTHORITATIVE_ATTRIBUTES.contains(&name) { recorded() } else { self.reported(name).or_else(recorded) }
+        let reported = || self.reported(name);
+        self.record.map_or_else(reported, |record| record.resolve(name, reported))
     }
 }
 
@@ -99,7 +94,7 @@ impl DeviceFacts for Known<'_> {
     }
 
     fn has_tag(&self, tag: &str) -> bool {
-        match self.record {
+        match self.record.filter(|record| record.names_tags()) {
             Some(record) => record.has_tag(tag),
             None => self.seen.is_some_and(|seen| seen.facts.tags().any(|own| own == tag)),
         }

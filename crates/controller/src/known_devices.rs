@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::fleet::{Known, Loaded, has_few_records, records};
 use crate::health::Health;
@@ -113,15 +113,6 @@ pub fn known_device(catalog: &Catalog, health: &Health, product: &Product, key: 
     is_known.then(|| to_known_device(&known, Membership::of(catalog, product).cohort_of(known.record, &known)))
 }
 
-/// The attributes that a registered device reports, and that decisions ignore because its record lacks them.
-#[must_use]
-pub fn ignored_attributes(catalog: &Catalog, health: &Health, product: &ProductId, key: &DeviceKey) -> Vec<String> {
-    let loaded = Loaded::find(catalog, health, product, key);
-    let known = loaded.known();
-    let reported = known.seen.into_iter().flat_map(|seen| seen.facts.attributes());
-    reported.filter(|(name, _)| known.resolved_attribute(name).is_none()).map(|(name, value)| format!("{name}={value}")).collect()
-}
-
 /// Counts known devices by release (`None` if unreported) and attribute value.
 #[must_use]
 pub fn count_versions(
@@ -189,7 +180,7 @@ pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> K
             .filter(|name| !["cohort", VERSION_ATTRIBUTE].contains(name))
             .filter_map(attribute)
             .collect(),
-        tags: match known.record {
+        tags: match known.record.filter(|record| record.names_tags()) {
             Some(record) => record.tags().map(str::to_owned).collect(),
             None => known.seen.map(|seen| seen.facts.tags().map(str::to_owned).collect()).unwrap_or_default(),
         },

@@ -73,7 +73,7 @@ pub use health::{Attribution, Checks, CrashStats, Finished, Health, VersionChang
 pub use held_mark::is_held_for_silence;
 pub use hold_origin::HoldOrigin;
 pub use isolation::held as held_values;
-pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, ignored_attributes, known_device, known_devices};
+pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
 pub use metrics::{MetricComparison, MetricVerdict, format_metric};
 pub use missing_files::{FilePresence, missing_file_holds};
 pub use pruning::plan_pruning;

@@ -1,6 +1,5 @@
 //! A device's record merged with its request.
 
-use tidegate_model::device::is_authoritative;
 use tidegate_model::hardware::Hardware;
 use tidegate_model::{CohortId, DeviceFacts, DeviceRecord, DottedVersion};
 
@@ -9,8 +8,7 @@ use crate::table::KeyHash;
 
 pub(crate) const FRAMEWORK_PREFIX: &str = "framework.";
 
-/// Record and request. For a registered device the authoritative attributes and the tags come from the record alone; of
-/// the rest the request wins, since only the device knows it.
+/// Record and request. The record overrides only the tags and authoritative attributes that it names.
 #[derive(Clone, Copy)]
 pub(crate) struct Facts<'a> {
     pub(crate) request: &'a Request<'a>,
@@ -46,7 +44,7 @@ impl<'a> Facts<'a> {
 
     /// Calls `each` for every tag of the device.
     pub(crate) fn for_each_tag(&self, mut each: impl FnMut(&str)) {
-        match self.device {
+        match self.device.filter(|device| device.names_tags()) {
             Some(device) => device.tags().for_each(each),
             None => self.request.tags.iter().for_each(|tag| each(tag)),
         }
@@ -59,16 +57,12 @@ impl DeviceFacts for Facts<'_> {
     }
 
     fn attribute(&self, name: &str) -> Option<&str> {
-        let Some(device) = self.device else { return self.request.attribute(name) };
-        let recorded = || device.attribute(name);
-        if name == "cohort" {
-            return device.cohort().or_else(recorded);
-        }
-        if is_authoritative(name) { recorded() } else { self.request.attribute(name).or_else(recorded) }
+        let reported = || self.request.attribute(name);
+        self.device.map_or_else(reported, |device| device.resolve(name, reported))
     }
 
     fn has_tag(&self, tag: &str) -> bool {
-        match self.device {
+        match self.device.filter(|device| device.names_tags()) {
             Some(device) => device.has_tag(tag),
             None => self.request.tags.contains(&tag),
         }
@@ -86,7 +80,7 @@ mod tests {
 
     #[test]
     fn a_record_speaks_for_itself_and_the_device_for_what_only_it_knows() {
-        let attributes = [("region", "eu"), ("model", "akita"), ("os", "14"), ("framework.sdk", "15.04")];
+        let attributes = [("region", "eu"), ("mf", "1"), ("model", "akita"), ("os", "14"), ("framework.sdk", "15.04")];
         let request = Request { product: "os", attributes: &attributes, tags: &["canary"], ..Request::default() };
         let pairs = |pairs: &[(&str, &str)]| pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
         let device = Device {
@@ -97,7 +91,7 @@ mod tests {
         };
         let device = DeviceRecord::of(&Stored { version: 1, created: Created { config_version: 1, seq: 0 }, body: device });
         let facts = Facts { request: &request, device: Some(&device), key: None, cohort: None };
-        assert_eq!(facts.attribute("region"), None, "authoritative, and the record has none");
+        assert_eq!(facts.attribute("region"), Some("eu"), "the record does not name it");
         assert_eq!(facts.attribute("mf"), Some("7"));
         assert_eq!(facts.attribute("cohort"), Some("beta"));
         assert_eq!(facts.attribute("model"), Some("akita"), "the device wins");
@@ -106,6 +100,9 @@ mod tests {
         assert_eq!(facts.framework("sdk"), DottedVersion::parse("15.4").ok());
         assert_eq!(facts.framework("x"), DottedVersion::parse("2").ok());
         assert_eq!(facts.framework("y"), None);
+        let body = Device::new(DeviceKey::new("d").unwrap(), ProductId::new("os").unwrap());
+        let empty = DeviceRecord::of(&Stored { version: 1, created: Created { config_version: 1, seq: 0 }, body });
+        assert!(Facts { device: Some(&empty), ..facts }.has_tag("canary"), "the record names no tags");
         let unregistered = Facts { device: None, ..facts };
         assert_eq!(unregistered.attribute("region"), Some("eu"));
         assert!(unregistered.has_tag("canary") && !unregistered.has_tag("gold"));

@@ -43,35 +43,35 @@ impl<'c> Membership<'c> {
         Self { rules, index, cohorts, default: product.default_cohort.as_ref(), has_boards: product.has(Feature::Boards) }
     }
 
-    /// The device's cohort, by precedence: its record's, the first matching rule's, the reported one (unregistered devices only),
+    /// The device's cohort, by precedence: its record's, the first matching rule's, the reported one,
     /// the default; and then that of its board below it. `None` if its record names a missing cohort.
     #[must_use]
     pub fn cohort(&self, record: Option<&Device>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
-        self.assign(record.map(|device| device.cohort.as_ref().map(CohortId::as_str)), facts)
+        self.assign(record.and_then(|device| device.cohort.as_ref().map(CohortId::as_str)), facts)
     }
 
     /// The same for a packed record.
     #[must_use]
     pub fn cohort_of(&self, record: Option<&DeviceRecord>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
-        self.assign(record.map(DeviceRecord::cohort), facts)
+        self.assign(record.and_then(DeviceRecord::cohort), facts)
     }
 
-    /// `record` is the cohort that the device's record names, if it has one.
-    fn assign(&self, record: Option<Option<&str>>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
+    /// `record` is the cohort that the device's record names.
+    fn assign(&self, record: Option<&str>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
         let parent = self.assign_parent(record, facts)?;
         let of_board = || board::find_cohort(parent.as_str(), &Hardware(|name: &str| facts.attribute(name)), |id| self.find(id));
         self.has_boards.then(of_board).flatten().or(Some(parent))
     }
 
-    fn assign_parent(&self, record: Option<Option<&str>>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
-        if let Some(named) = record.flatten() {
+    fn assign_parent(&self, record: Option<&str>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
+        if let Some(named) = record {
             return self.find(named);
         }
         let matches = |rule: &usize| self.rules[*rule].2.iter().any(|selector| selector.matches(facts));
         if let Some(rule) = self.index.first(facts, matches) {
             return Some(self.rules[rule].1);
         }
-        let named = if record.is_none() { facts.attribute("cohort").and_then(|name| self.find(name)) } else { None };
+        let named = facts.attribute("cohort").and_then(|name| self.find(name));
         named.or_else(|| self.find(self.default?.as_str()))
     }
 

@@ -12,6 +12,7 @@ use tidegate_model::{
     Object, ObjectRef, Policy, Principal, Product, ProductId, Release, ReleaseId, Seed, Stored, StoredBody, Timestamp,
 };
 
+use crate::applied_table::AppliedTable;
 use crate::fleet_limits::FleetLimitTable;
 use crate::index::Index;
 use crate::limits;
@@ -50,6 +51,8 @@ pub(crate) struct Edit {
     pub(crate) bare_signatures: bool,
     pub(crate) settings: Settings,
     pub(crate) fleet_limits: FleetLimitTable,
+    pub(crate) applied: AppliedTable,
+    applied_before: AppliedTable,
     pub(crate) tokens: OrdMap<Principal, Token>,
     pub(crate) trust: Arc<Trust>,
     pub(crate) auth_epoch: u64,
@@ -91,6 +94,8 @@ impl Edit {
             bare_signatures: state.genesis.bare_signatures,
             settings: state.settings,
             fleet_limits: state.fleet_limits.clone(),
+            applied: state.applied.clone(),
+            applied_before: state.applied.clone(),
             tokens: state.tokens.clone(),
             trust: Arc::clone(&state.trust),
             auth_epoch: state.auth_epoch,
@@ -122,6 +127,11 @@ impl Edit {
             (_, Some(before), Some(after)) => !before.has_body_of(after),
             (_, before, after) => before.or(*after).is_some(),
         })
+    }
+
+    /// Whether it has changed which fields of the object `apply` has set.
+    pub(crate) fn changes_applied_fields(&self, name: &ObjectRef) -> bool {
+        self.applied.get(name) != self.applied_before.get(name)
     }
 
     /// The product of an object before the command and now, where it exists. `None` stands for the cluster.
@@ -281,6 +291,7 @@ impl Edit {
     fn set(&mut self, name: ObjectRef, after: Option<Object>) {
         let current = self.get(&name);
         self.index.replace(current.as_ref(), after.as_ref());
+        self.applied.note_write(&name, current.as_ref(), after.as_ref());
         self.slots.entry(name).or_insert(Slot { before: current, after: None }).after = after;
     }
 
@@ -319,6 +330,7 @@ impl Edit {
         state.index = self.index;
         state.settings = self.settings;
         state.fleet_limits = self.fleet_limits;
+        state.applied = self.applied;
         state.tokens = self.tokens;
         state.trust = self.trust;
         state.auth_epoch = self.auth_epoch;

@@ -13,11 +13,14 @@ use crate::settings::SAFE_DEFAULTS;
 pub fn acknowledged(command: Command) -> Command {
     let named = |part: &Command| match part {
         Command::Transition(transition) => Some(transition.release.clone()),
-        Command::Apply(documents) => documents.iter().rev().find_map(|document| match &document.spec {
-            Spec::Release(release) => Some(release.id.clone()),
-            Spec::Policy(policy) => Some(policy.release.clone()),
-            _ => None, // No other kind publishes or widens a release.
-        }),
+        Command::Apply(_) | Command::Merge(_) => part
+            .documents()
+            .filter_map(|document| match &document.spec {
+                Spec::Release(release) => Some(release.id.clone()),
+                Spec::Policy(policy) => Some(policy.release.clone()),
+                _ => None, // No other kind publishes or widens a release.
+            })
+            .last(),
         _ => None, // Likewise.
     };
     let Some(release) = command.parts().iter().rev().find_map(named) else { return command };
@@ -37,7 +40,9 @@ pub(crate) fn check(edit: &Edit, command: &Command) -> Result<(), Cause> {
                 Verb::Enable | Verb::Pause | Verb::Withdraw { .. } | Verb::Disable | Verb::Discard => {}
                 Verb::Approve { .. } | Verb::Clear { .. } => {}
             },
-            Command::Apply(documents) => offers.extend(documents.iter().filter_map(|document| of_spec(edit, &document.spec))),
+            Command::Apply(_) | Command::Merge(_) => {
+                offers.extend(part.documents().filter_map(|document| of_spec(edit, &document.spec)))
+            }
             _ => {} // No other command publishes or widens a release.
         }
     }

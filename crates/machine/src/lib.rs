@@ -5,6 +5,7 @@
 //!
 //! Start with [`apply()`], the [`lifecycle`] table, and the golden scripts in `src/scripts/`.
 
+mod applied_table;
 mod apply;
 pub mod audit;
 pub mod changes;
@@ -47,6 +48,7 @@ mod state;
 pub mod state_parts;
 mod trust;
 
+pub use applied_table::AppliedTable;
 pub use apply::{Applied, apply, preview, record_operation, skip};
 pub use audit::{AuditHead, AuditRecord, AuditResult};
 pub use changes::{ChangeTable, Compacted};

@@ -20,7 +20,10 @@ pub fn may_use_reserve(state: &State, entry: &Entry) -> bool {
     if !parts.iter().any(is_worth_trying) {
         return false;
     }
-    let objects: usize = parts.iter().map(|part| if let Command::Apply(documents) = part { documents.len() } else { 1 }).sum();
+    let objects: usize = parts
+        .iter()
+        .map(|part| if matches!(part, Command::Apply(_) | Command::Merge(_)) { part.documents().count() } else { 1 })
+        .sum();
     let impact = Impact::of_entry(state, entry);
     impact.stops || impact.reverts || !impact.widens() && objects <= REPEATED_STOP_OBJECTS_MAX
 }
@@ -29,7 +32,7 @@ pub fn may_use_reserve(state: &State, entry: &Entry) -> bool {
 fn is_worth_trying(command: &Command) -> bool {
     match command {
         Command::Transition(_) | Command::Rollback(_) => true,
-        Command::Apply(documents) => documents.iter().any(|document| match &document.spec {
+        Command::Apply(_) | Command::Merge(_) => command.documents().any(|document| match &document.spec {
             // The controller writes one for each failed device, which would use up the reserve.
             Spec::Hold(hold) => hold.kind != HoldKind::Backoff,
             Spec::Bundle(bundle) => bundle.state == BundleState::Recalled,

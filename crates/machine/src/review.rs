@@ -192,8 +192,12 @@ pub(crate) fn lapse_with_objects(edit: &mut Edit) {
                 && !is_followed_by_fix(edit, proposal, before, after)
                 && !precedes_added_stages(edit, proposal, before, after)
         };
-        let (name, ..) =
-            edit.changed().find(|(name, before, after)| proposal.objects.contains(name) && matters(*before, *after))?;
+        let changed = edit.changed().find(|(name, before, after)| proposal.objects.contains(name) && matters(*before, *after));
+        // Which fields a merge resets depends on those that `apply` has set.
+        let merges = proposal.command.iter().flat_map(Command::parts).any(|part| matches!(part, Command::Merge(_)));
+        let claimed =
+            || edit.touched().find(|name| merges && proposal.objects.contains(name) && edit.changes_applied_fields(name));
+        let name = changed.map(|(name, ..)| name).or_else(claimed)?;
         Some(format!("because {} changed {name}", edit.principal))
     });
 }
@@ -202,8 +206,10 @@ pub(crate) fn lapse_with_objects(edit: &mut Edit) {
 /// reviewer may well wait for the result of the earlier ones.
 fn precedes_added_stages(edit: &Edit, proposal: &Proposal, before: Option<&Object>, after: Option<&Object>) -> bool {
     let (Some(Object::Release(before)), Some(Object::Release(after))) = (before, after) else { return false };
-    let Some(Command::Apply(documents)) = &proposal.command else { return false };
-    let [Document { spec: Spec::Policy(wanted), .. }] = documents.as_slice() else { return false };
+    let Some(command) = &proposal.command else { return false };
+    // The CLI sends its merge in a batch.
+    let command = if let [merge @ Command::Merge(_)] = command.parts() { merge } else { command };
+    let [Document { spec: Spec::Policy(wanted), .. }] = Vec::from_iter(command.documents())[..] else { return false };
     edit.principal.as_str() == CONTROLLER
         && edit.settings.cluster_version >= EXPOSURE_RULES
         && [before, after].iter().all(|release| release.body.rollout.state == RolloutState::Active)

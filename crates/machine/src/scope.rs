@@ -31,6 +31,7 @@ pub(crate) fn outside_catalog(command: &Command) -> Option<Option<ProductId>> {
         (Command::Settings(_) | Command::Token(_) | Command::Trust(_) | Command::Ambiguous(_), _) => Some(None),
         (
             Command::Apply(_)
+            | Command::Merge(_)
             | Command::Transition(_)
             | Command::Delete(_)
             | Command::Batch(_)

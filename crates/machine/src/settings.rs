@@ -111,6 +111,7 @@ pub(crate) fn is_raise(entry: &Entry) -> bool {
 pub fn role_to_submit(command: &Command) -> Role {
     match command {
         Command::Apply(_)
+        | Command::Merge(_)
         | Command::Transition(_)
         | Command::Delete(_)
         | Command::ControllerStep(_)

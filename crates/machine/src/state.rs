@@ -6,6 +6,7 @@ use imbl::OrdMap;
 use tidegate_eligibility::Stamp;
 use tidegate_model::{Catalog, Command, Digest, FleetLimits, Principal, ProductId, Role, SettingsChange, Timestamp};
 
+use crate::applied_table::AppliedTable;
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
 use crate::fleet_limits::FleetLimitTable;
@@ -30,6 +31,7 @@ pub struct Genesis {
 pub struct State {
     pub(crate) catalog: Catalog,
     pub(crate) index: Index,
+    pub(crate) applied: AppliedTable,
     pub(crate) genesis: Genesis,
     pub(crate) applied_index: u64,
     pub(crate) config_version: u64,
@@ -51,6 +53,7 @@ impl State {
         Self {
             catalog: Catalog::default(),
             index: Index::default(),
+            applied: AppliedTable::default(),
             genesis,
             applied_index: 0,
             config_version: genesis.version_base,
@@ -180,6 +183,7 @@ impl State {
         Self {
             catalog: self.catalog.clone(),
             index: self.index.clone(),
+            applied: self.applied.clone(),
             fleet_limits: self.fleet_limits.clone(),
             tokens: self.tokens.clone(),
             trust: Arc::clone(&self.trust),

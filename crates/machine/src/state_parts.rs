@@ -6,6 +6,7 @@ use imbl::OrdMap;
 use thiserror::Error;
 use tidegate_model::{Catalog, ObjectRef, Principal, ProductId, Timestamp};
 
+use crate::applied_table::AppliedTable;
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
 use crate::fleet_limits::FleetLimitTable;
@@ -40,6 +41,8 @@ pub struct StateParts {
     pub audit: AuditHead,
     /// All objects. To make one, put the objects in the order in which [`Catalog::objects`] gives them.
     pub catalog: Catalog,
+    /// The fields that `apply` has set.
+    pub applied: AppliedTable,
     /// The request table, oldest first.
     pub requests: Vec<Arc<RequestEntry>>,
     /// The oldest config version from which changes can be followed.
@@ -137,6 +140,7 @@ impl State {
             trust: Trust::clone(&self.trust),
             audit: self.audit,
             catalog: self.catalog.clone(),
+            applied: self.applied.clone(),
             requests: self.requests.iter().cloned().collect(),
             changes_floor: self.changes.floor(),
             changes: self.changes.iter().map(|(config_version, names)| (config_version, names.to_vec())).collect(),
@@ -167,6 +171,7 @@ impl State {
             requests: requests_of(parts.requests)?,
             changes: changes_of(parts.changes_floor, parts.changes, config_version)?,
             catalog: parts.catalog,
+            applied: parts.applied,
             index,
             genesis: parts.genesis,
             applied_index,

@@ -6,19 +6,34 @@ use proptest::prelude::*;
 use tidegate_eligibility::{Mode, Request, Snapshot, Stamp, decide};
 use tidegate_machine::{Code, State};
 use tidegate_model::{
-    BatchId, Bundle, BundleState, Catalog, CatalogChange, Command, ControllerStep, Digest, Enrolment, Evidence, Exposure, Gate,
-    HoldId, HoldKind, HoldScope, HoldSpec, IdentityMode, Object, Permit, Policy, Ppm, ProductChange, PublicKey, ReleaseId,
-    ReleaseSpec, Role, RolloutState, Span, Spec, Stage, StepAction, Timestamp, TokenChange, Trigger, TrustChange, Verb,
+    BatchId, Bundle, BundleState, Catalog, CatalogChange, Command, ControllerStep, Digest, Enrolment, Evidence, Exposure, Field,
+    Gate, HoldId, HoldKind, HoldScope, HoldSpec, IdentityMode, Manager, Manifest, Object, OnCreate, Permit, Policy, Ppm, Product,
+    ProductChange, PublicKey, ReleaseId, ReleaseSpec, Role, RolloutState, Span, Spec, Stage, StepAction, Timestamp, TokenChange,
+    Trigger, TrustChange, Verb,
 };
 
 use crate::team::{Team, grant, guard, person};
 use crate::trust::rule;
-use crate::world::{PUBLISH, WITHDRAW, bundle, document, moves, principal, release, release_id, stage, transition};
+use crate::world::{PUBLISH, WITHDRAW, bundle, cohort_id, document, moves, principal, release, release_id, stage, transition};
 
 type Offer = (Option<ReleaseId>, Bundle);
 
 pub fn put(spec: Spec) -> Command {
     Command::Apply(vec![document(spec)])
+}
+
+#[test]
+fn a_proposed_merge_lapses_when_it_would_reset_other_fields() {
+    let mut team = Team::under_review(Vec::new());
+    let stored = team.state.catalog().products().values().next().unwrap().body.clone();
+    let merge = |product, field| {
+        let (document, fields) = (document(Spec::Product(product)), [field].into());
+        Command::Merge(vec![Manifest { document, fields, on_create: OnCreate::default(), manager: Manager::Apply }])
+    };
+    let approval =
+        team.propose("alice", merge(Product { default_cohort: Some(cohort_id(1)), ..stored.clone() }, Field::DefaultCohort));
+    team.send("ci", merge(stored, Field::AllowUnregistered)).unwrap();
+    assert_eq!(team.send("bob", approval), Err(Code::Conflict));
 }
 
 fn step(team: &mut Team, number: u8, step: StepAction) -> Result<(), Code> {

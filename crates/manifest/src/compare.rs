@@ -23,7 +23,7 @@ pub fn has(object: &Object, source_name: &str, name: &str, wanted: &Node) -> Res
         }
     }
     let documents = decode(source_name, &manifest)?;
-    let as_wanted = documents.into_iter().map(|document| with_defaults(document.value.spec)).collect::<Vec<_>>();
+    let as_wanted = documents.into_iter().map(|document| with_defaults(document.value.document.spec)).collect::<Vec<_>>();
     Ok(as_wanted == [with_defaults(object.wanted())])
 }
 

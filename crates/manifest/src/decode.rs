@@ -11,38 +11,31 @@ pub mod guards;
 mod tests;
 pub mod values;
 
-use tidegate_model::Document;
+use tidegate_model::{Document, Manifest};
 
 use self::context::{Context, Errors};
 use crate::error::ManifestError;
-use crate::reconcile::Desired;
 use crate::tree::{self, Data, Mark, Node};
 use crate::{Located, Source, limits};
 
-/// Reads manifests: any number of YAML documents, or JSON, each a map with `kind` or a list of such maps. The order is
-/// kept, source by source. The documents are those for a cluster that has none of their objects.
+/// Like [`parse_manifests`], for a program that sends whole objects: omitted fields have their empty values, as in the gRPC API.
+///
+/// # Errors
+/// As for [`parse_manifests`].
+pub fn parse(sources: &[Source]) -> Result<Vec<Located<Document>>, Vec<ManifestError>> {
+    let whole = |Located { value: Manifest { mut document, on_create, .. }, source_name, line, column }| {
+        on_create.apply_to(&mut document.spec);
+        Located { value: document, source_name, line, column }
+    };
+    Ok(parse_manifests(sources)?.into_iter().map(whole).collect())
+}
+
+/// Reads manifests: any number of YAML documents, or JSON, each a map with `kind` or a list of such maps. The order is kept, source
+/// by source.
 ///
 /// # Errors
 /// All of them, over all documents, at most [`limits::ERRORS_MAX`].
-pub fn parse(sources: &[Source]) -> Result<Vec<Located<Document>>, Vec<ManifestError>> {
-    parse_desired(sources).map(for_creation)
-}
-
-fn for_creation(documents: Vec<Located<Desired>>) -> Vec<Located<Document>> {
-    let locate = |Located { value, source_name, line, column }: Located<Desired>| Located {
-        value: value.resolve(None),
-        source_name,
-        line,
-        column,
-    };
-    documents.into_iter().map(locate).collect()
-}
-
-/// As [`parse`], for a cluster that may have some of the objects already.
-///
-/// # Errors
-/// As for [`parse`].
-pub fn parse_desired(sources: &[Source]) -> Result<Vec<Located<Desired>>, Vec<ManifestError>> {
+pub fn parse_manifests(sources: &[Source]) -> Result<Vec<Located<Manifest>>, Vec<ManifestError>> {
     let mut errors = Errors::default();
     let mut documents = Vec::new();
     let bytes: usize = sources.iter().map(|source| source.text.len()).sum();
@@ -67,13 +60,13 @@ pub fn parse_desired(sources: &[Source]) -> Result<Vec<Located<Desired>>, Vec<Ma
 ///
 /// # Errors
 /// All of them, at most [`limits::ERRORS_MAX`].
-pub fn decode(source_name: &str, node: &Node) -> Result<Vec<Located<Document>>, Vec<ManifestError>> {
+pub fn decode(source_name: &str, node: &Node) -> Result<Vec<Located<Manifest>>, Vec<ManifestError>> {
     let (mut documents, mut errors) = (Vec::new(), Errors::default());
     decode_into(source_name, node, &mut documents, &mut errors);
-    errors.into_result(for_creation(documents))
+    errors.into_result(documents)
 }
 
-fn decode_into(source_name: &str, node: &Node, documents: &mut Vec<Located<Desired>>, errors: &mut Errors) {
+fn decode_into(source_name: &str, node: &Node, documents: &mut Vec<Located<Manifest>>, errors: &mut Errors) {
     let items = match &node.data {
         Data::List(items) => items.as_slice(),
         Data::Map(_) | Data::Scalar(_) => std::slice::from_ref(node),

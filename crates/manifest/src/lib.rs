@@ -1,6 +1,6 @@
 //! Parses and prints manifests (YAML or JSON), and imports foreign update feeds.
 //!
-//! [`parse`] returns the documents of an apply, or all errors with their locations; [`mod@print`] is the inverse. [`fcos`],
+//! [`parse_manifests`] returns the manifests of an apply, or all errors with their locations; [`mod@print`] is the inverse. [`fcos`],
 //! [`appcast`] and [`updaters`] are the importers. [`mod@text`] decodes file encodings.
 //!
 //! It is pure: no I/O, clock or randomness. It must not know wire or disk formats, or validate what needs the entire state
@@ -14,9 +14,9 @@ pub mod fcos;
 mod input;
 mod kinds;
 pub mod limits;
+mod on_create;
 pub mod print;
 pub mod read;
-pub mod reconcile;
 mod scalar;
 mod served;
 pub mod stream;
@@ -25,7 +25,7 @@ pub mod tree;
 pub mod updaters;
 
 pub use decode::fields::suggestion;
-pub use decode::{decode, parse, parse_desired};
+pub use decode::{decode, parse, parse_manifests};
 pub use error::ManifestError;
 pub use scalar::{instant, percent, span};
 pub use served::Served;

@@ -4,8 +4,9 @@
 //! a command is legal.
 
 use crate::{
-    CohortId, ControllerStep, DeviceKey, Digest, FleetLimitsChange, ObjectRef, Ppm, Principal, ProductId, PruneReleases,
-    ReleaseId, RequestId, RetentionChange, Role, Rollback, RollbackSettingsChange, Salt, Spec, Timestamp, TrustChange,
+    CohortId, ControllerStep, DeviceKey, Digest, FleetLimitsChange, Manifest, ObjectRef, Ppm, Principal, ProductId,
+    PruneReleases, ReleaseId, RequestId, RetentionChange, Role, Rollback, RollbackSettingsChange, Salt, Spec, Timestamp,
+    TrustChange,
 };
 
 /// One entry of the replicated log.
@@ -43,8 +44,10 @@ impl Seed {
 /// A command. It is applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Creates and updates objects. The result is validated, so forward references are allowed.
+    /// Creates and replaces whole objects. The result is validated, so forward references are allowed.
     Apply(Vec<Document>),
+    /// Merges manifests with the stored objects, and applies the result.
+    Merge(Vec<Manifest>),
     /// Changes a rollout's state.
     Transition(Transition),
     /// Removes an object.
@@ -78,6 +81,23 @@ impl Command {
     #[must_use]
     pub fn parts(&self) -> &[Self] {
         if let Self::Batch(commands) = self { commands } else { std::slice::from_ref(self) }
+    }
+
+    /// The documents of an apply or a merge. Those of a merge lack the stored values of the fields that they omit.
+    pub fn documents(&self) -> impl Iterator<Item = &Document> {
+        let documents = if let Self::Apply(documents) = self { &documents[..] } else { &[] };
+        let manifests = if let Self::Merge(manifests) = self { &manifests[..] } else { &[] };
+        documents.iter().chain(manifests.iter().map(|manifest| &manifest.document))
+    }
+
+    /// The same, to change them.
+    pub fn documents_mut(&mut self) -> impl Iterator<Item = &mut Document> {
+        let (documents, manifests): (&mut [Document], &mut [Manifest]) = match self {
+            Self::Apply(documents) => (documents, &mut []),
+            Self::Merge(manifests) => (&mut [], manifests),
+            _ => (&mut [], &mut []), // No other command has documents.
+        };
+        documents.iter_mut().chain(manifests.iter_mut().map(|manifest| &mut manifest.document))
     }
 
     /// The trust change, if the command is one.

@@ -1,4 +1,4 @@
-//! Device records: registered facts, which a device cannot override.
+//! Device records: what an operator says about a device. A record overrides only what it names.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,8 @@ use crate::limits;
 use crate::selector::DeviceFacts;
 use crate::validate::FieldErrors;
 
-/// Attribute keys that a registered device cannot claim: they come from its record alone, also when it has none.
-pub const AUTHORITATIVE_ATTRIBUTES: [&str; 5] = ["cohort", "region", "env", "mf", "fd"];
-
-/// True for [`AUTHORITATIVE_ATTRIBUTES`]. A `match` is faster, and this runs for every attribute that a decision reads.
+/// Whether a record's value of this attribute overrides the reported one. Other attributes of a record are defaults, because only the
+/// device knows its current hardware and software.
 #[inline]
 #[must_use]
 pub fn is_authoritative(name: &str) -> bool {
@@ -32,7 +30,7 @@ pub struct Device {
     pub cohort: Option<CohortId>,
     /// Registered attributes.
     pub attributes: Attributes,
-    /// Tags; authoritative.
+    /// Tags. If there are any, they replace the reported ones.
     pub tags: BTreeSet<String>,
     /// Whether it is active or decommissioned.
     pub state: DeviceState,
@@ -165,11 +163,5 @@ mod tests {
         let before = [&one(b'd')[..], &one(b'p'), &[0], &[0; 16]].concat();
         assert_eq!(bytes(DeviceState::Decommissioned, None), [&before[..], &[2, 0, 0, 0, 0, 0, 0, 0, 7]].concat());
         assert_eq!(bytes(DeviceState::Active, Some("t")), [&before[..], &[129, 0, 0, 0, 0, 0, 0, 0, 7], &one(b't')].concat());
-    }
-
-    #[test]
-    fn what_is_authoritative_is_listed() {
-        assert!(AUTHORITATIVE_ATTRIBUTES.iter().all(|name| is_authoritative(name)));
-        assert!(["", "model", "os", "fe", "cohorts"].iter().all(|name| !is_authoritative(name)));
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::device::{Device, DeviceState};
+use crate::device::{Device, DeviceState, is_authoritative};
 use crate::ids::{CohortId, DeviceKey, ProductId};
 use crate::object::{Created, Stored};
 
@@ -119,6 +119,24 @@ impl DeviceRecord {
     #[must_use]
     pub fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes().find(|(own, _)| *own == name).map(|(_, value)| value)
+    }
+
+    /// The value of an attribute for a device that reports `reported`. The record overrides only what it names.
+    #[inline]
+    pub fn resolve<'a>(&'a self, name: &str, reported: impl Fn() -> Option<&'a str>) -> Option<&'a str> {
+        if is_authoritative(name) {
+            let assigned = if name == "cohort" { self.cohort() } else { None };
+            assigned.or_else(|| self.attribute(name)).or_else(reported)
+        } else {
+            reported().or_else(|| self.attribute(name))
+        }
+    }
+
+    /// Whether it names tags, which then replace the reported ones.
+    #[inline]
+    #[must_use]
+    pub fn names_tags(&self) -> bool {
+        !self.field(Field::Tags).is_empty()
     }
 
     /// Its tags, in order.

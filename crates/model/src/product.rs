@@ -10,7 +10,7 @@ use crate::limits;
 use crate::protocol::Protocol;
 use crate::time::Span;
 use crate::validate::FieldErrors;
-use crate::version::VersionScheme;
+use crate::version::{Scheme, VersionScheme};
 
 /// Something that is released: an operating system, a firmware, an app.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +82,19 @@ impl Product {
         self.access == Some(Access::Private)
     }
 
-    /// A product with the defaults of a manifest.
+    /// The default cohort of a new product, which is created with it.
+    pub const FIRST_COHORT: &'static str = "stable";
+
+    /// A new product, as `deploy` and a manifest that names only its id create it.
+    #[must_use]
+    pub fn with_defaults(id: ProductId) -> Self {
+        let default_cohort = Some(CohortId::new(Self::FIRST_COHORT).expect("it has only letters"));
+        let mut product = Self { allow_unregistered: true, default_cohort, ..Self::new(id) };
+        product.set_scheme(Scheme::Natural);
+        product
+    }
+
+    /// A product with semantic versions, and with nothing turned on.
     #[must_use]
     pub fn new(id: ProductId) -> Self {
         Self {

@@ -98,8 +98,8 @@ impl Payloads {
                     files.extend(self.files_made_ready(command)?);
                 }
             }
-            Command::Apply(documents) => {
-                for document in documents {
+            Command::Apply(_) | Command::Merge(_) => {
+                for document in command.documents() {
                     let Spec::Bundle(bundle) = &document.spec else { continue };
                     let is_ready = || {
                         let published = self.replica.snapshots.peek();

@@ -9,12 +9,6 @@ use tidegate_model::Object;
 const BOOKKEEPING: [&str; 6] =
     ["status.flag", "status.version", "status.created", "status.salt", "status.activated_at", "status.stage_opened_at"];
 
-/// Write-only fields: they are never stored, so there is nothing to compare.
-const WRITE_ONLY: [&str; 5] = ["previous", "next", "adopt", "replace", "expected_version"];
-/// Fields that keep their stored value if a manifest omits them.
-const KEPT_IF_OMITTED: [&str; 7] =
-    ["public", "from", "starts_at", "disabled", "version_identifies_release", "security_epoch", "by"];
-
 /// A field that differs. It is `None` where the manifest omits it.
 pub struct Field {
     /// Its name.
@@ -59,12 +53,12 @@ impl Field {
     }
 }
 
-/// The fields that applying `wanted` changes.
+/// The fields that differ between the manifests of two whole objects.
 pub fn fields(current: Option<&Value>, wanted: &Value) -> Vec<Field> {
     let (current, wanted) = (current.map_or(&[][..], entries), entries(wanted));
     let find = |list: &[(String, Value)], name: &str| list.iter().find(|(own, _)| own == name).map(|(_, value)| value.clone());
-    let omitted = current.iter().filter(|(name, _)| find(wanted, name).is_none() && !KEPT_IF_OMITTED.contains(&name.as_str()));
-    let names = wanted.iter().chain(omitted).map(|(name, _)| name).filter(|name| !WRITE_ONLY.contains(&name.as_str()));
+    let omitted = current.iter().filter(|(name, _)| find(wanted, name).is_none());
+    let names = wanted.iter().chain(omitted).map(|(name, _)| name);
     let fields = names.map(|name| Field { name: name.clone(), before: find(current, name), after: find(wanted, name) });
     fields.filter(|field| field.before != field.after).collect()
 }
@@ -105,8 +99,8 @@ mod tests {
 
     #[test]
     fn a_diff_names_added_changed_and_removed_fields() {
-        let current = [("id", "a"), ("notes", "old"), ("gone", "x"), ("from", "its creation")];
-        let wanted = [("id", "a"), ("notes", "new"), ("more", "y"), ("adopt", "completed")];
+        let current = [("id", "a"), ("notes", "old"), ("gone", "x")];
+        let wanted = [("id", "a"), ("notes", "new"), ("more", "y")];
         assert_eq!(lines(Some(&current), &wanted), ["~ notes: \"old\" -> \"new\"", "+ more: \"y\"", "- gone: \"x\""]);
         assert!(lines(Some(&current), &current).is_empty());
         assert_eq!(lines(None, &[("id", "a")]), ["+ id: \"a\""]);

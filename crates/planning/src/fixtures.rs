@@ -128,12 +128,8 @@ impl Cluster {
 
     /// Applies manifests as the command line does.
     pub fn apply(&mut self, text: &str) {
-        let parsed = tidegate_manifest::parse_desired(&[Source { name: "test".to_owned(), text: text.to_owned() }]).unwrap();
-        let documents = parsed.into_iter().map(|located| {
-            let stored = self.catalog().get(&located.value.document().spec.reference(&Principal::new("ops").unwrap()));
-            located.value.resolve(stored.as_ref())
-        });
-        let command = Command::Apply(documents.collect());
+        let parsed = tidegate_manifest::parse_manifests(&[Source { name: "test".to_owned(), text: text.to_owned() }]).unwrap();
+        let command = Command::Merge(parsed.into_iter().map(|located| located.value).collect());
         self.run(command).unwrap();
     }
 

@@ -1,4 +1,5 @@
-//! Freezes and maintenance windows of a product or cohort. Each has one ID, so that setting it again replaces it.
+//! Freezes and maintenance windows of a product or cohort. Freezes add up. A scope has one window, because devices need
+//! all their windows open at once.
 
 use tidegate_model::{
     Catalog, CohortId, Hold, HoldId, HoldKind, HoldScope, HoldSpec, Invalid, ProductId, Span, Timestamp, Window,
@@ -14,7 +15,17 @@ fn spec(kind: HoldKind, product: &ProductId, cohort: Option<CohortId>) -> Result
     Ok(HoldSpec::new(HoldId::new(&id)?, product.clone(), cohort.map_or(HoldScope::Product, HoldScope::Cohort), kind))
 }
 
-/// A freeze that begins when it is applied. It may extend the current one, but not end it earlier, because another person may rely on it.
+/// An ID for a new hold of `product`, so that it replaces no other. It is the first that is unused, or that of an ended hold. `id`
+/// makes one from a suffix, which is empty for the first, and then `.2`, `.3` and so on.
+pub fn free_id(catalog: &Catalog, product: &ProductId, now: Timestamp, id: impl Fn(&str) -> String) -> Result<HoldId, Invalid> {
+    let has_ended = |hold: &Hold| hold.product == *product && hold.until.is_some_and(|until| until <= now);
+    let suffixes = std::iter::once(String::new()).chain((2_u64..).map(|number| format!(".{number}")));
+    let is_free = |id: &HoldId| catalog.holds().get(id).is_none_or(|stored| has_ended(&stored.body));
+    let mut ids = suffixes.map(|suffix| HoldId::new(&id(&suffix)));
+    ids.find(|id| id.as_ref().map_or(true, is_free)).expect("a catalog has fewer holds than there are numbers")
+}
+
+/// A freeze that begins when it is applied. It is a hold of its own, because somebody may rely on the end and reason of another.
 pub fn freeze(
     catalog: &Catalog,
     product: &ProductId,
@@ -25,16 +36,8 @@ pub fn freeze(
     if let Some(past) = until.filter(|until| *until <= now) {
         return Err(Invalid::new("until", past.to_string(), "must be in the future"));
     }
-    let spec = HoldSpec { until, ..spec(HoldKind::Freeze, product, cohort)? };
-    if let Some((current, until)) = catalog.holds().get(&spec.id).map(|stored| &stored.body).zip(until)
-        && current.until.is_none_or(|end| end > until)
-    {
-        let reason = if current.reason.is_empty() { String::new() } else { format!(" ({})", current.reason) };
-        let rule =
-            format!("is before the end of the freeze that {} has set{reason}; to shorten that, lift it first", current.author);
-        return Err(Invalid::new("until", until.to_string(), rule));
-    }
-    Ok(spec)
+    let first = spec(HoldKind::Freeze, product, cohort)?;
+    Ok(HoldSpec { id: free_id(catalog, product, now, |suffix| format!("{}{suffix}", first.id))?, until, ..first })
 }
 
 /// Whether a hold freezes all releases of the cohort, or without one, of the product or any of its cohorts.
@@ -94,5 +97,25 @@ pub fn audience(hold: &Hold) -> String {
         HoldScope::Cohort(cohort) => format!("cohort {cohort}"),
         HoldScope::Device(key) => format!("device {key}"),
         HoldScope::Selector(_) => "selected devices".to_owned(),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+    use crate::fixtures::Cluster;
+
+    #[test]
+    fn a_freeze_replaces_only_one_that_has_ended() {
+        let (mut cluster, web) = (Cluster::with_versions(&["1.0.0"]), ProductId::new("web").unwrap());
+        let id_at = |cluster: &Cluster, secs| freeze(cluster.catalog(), &web, None, None, Timestamp::from_secs(secs)).unwrap().id;
+        let hold = |id, rest| format!("{{kind: hold, id: '{id}', product: web, hold: freeze, scope: {{product: web}}, {rest}}}");
+        assert_eq!(id_at(&cluster, 0).as_str(), "freeze:web");
+        cluster.apply(&hold("freeze:web", "reason: audit"));
+        assert_eq!(id_at(&cluster, 0).as_str(), "freeze:web.2");
+        cluster.apply(&hold("freeze:web.2", "from: 2100-01-01T00:00:00Z, until: 2100-01-02T00:00:00Z"));
+        assert_eq!(id_at(&cluster, 0).as_str(), "freeze:web.3", "one that has not begun stays too");
+        assert_eq!(id_at(&cluster, 5_000_000_000).as_str(), "freeze:web.2");
     }
 }

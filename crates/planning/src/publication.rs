@@ -112,7 +112,9 @@ impl Publications {
         let mut subjects = BTreeSet::new();
         for part in command.parts() {
             match part {
-                Command::Apply(documents) => subjects.extend(documents.iter().filter_map(|document| subject(&document.spec))),
+                Command::Apply(_) | Command::Merge(_) => {
+                    subjects.extend(part.documents().filter_map(|document| subject(&document.spec)))
+                }
                 Command::Transition(step) => {
                     subjects.extend(of_transition(before, &step.release, &step.verb).into_iter().flatten())
                 }

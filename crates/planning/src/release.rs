@@ -8,7 +8,7 @@ use tidegate_model::{
 };
 
 /// The default cohort of a new product.
-pub const FIRST_COHORT: &str = "stable";
+pub const FIRST_COHORT: &str = Product::FIRST_COHORT;
 
 /// The product and cohort that receive a release.
 #[derive(Clone)]
@@ -196,7 +196,7 @@ pub(crate) fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, ver
 /// The product that is created for a first release.
 pub fn new_product(target: &Target) -> Product {
     let (id, default_cohort) = (target.product.clone(), Some(target.cohort.clone()));
-    let mut product = Product { allow_unregistered: true, default_cohort, ..Product::new(id) };
+    let mut product = Product { default_cohort, ..Product::with_defaults(id) };
     product.set_scheme(target.scheme);
     product
 }

@@ -9,6 +9,7 @@ mod controller_step;
 mod extension;
 mod fields;
 mod fleet_limits;
+mod manifest;
 mod message;
 mod object;
 mod oneof;

@@ -20,15 +20,16 @@ pub(crate) fn bind(command: &mut Command, caller: &Principal, catalog: &Catalog)
                 *reason = Some(with_note(&name, reason.as_deref().unwrap_or_default()));
             }
         }
-        Command::Apply(documents) => bind_attestations(documents, caller, catalog),
+        Command::Apply(documents) => bind_attestations(documents, |document| document, caller, catalog),
+        Command::Merge(manifests) => bind_attestations(manifests, |manifest| &mut manifest.document, caller, catalog),
         Command::Batch(commands) => commands.iter_mut().for_each(|command| bind(command, caller, catalog)),
         _ => {} // No other command names an author.
     }
 }
 
-fn bind_attestations(documents: &mut Vec<Document>, caller: &Principal, catalog: &Catalog) {
+fn bind_attestations<T>(items: &mut Vec<T>, document: fn(&mut T) -> &mut Document, caller: &Principal, catalog: &Catalog) {
     let mut has_renamed = false;
-    for Document { spec, expected_version } in documents.iter_mut() {
+    for Document { spec, expected_version } in items.iter_mut().map(document) {
         let Spec::Attestation(attestation) = spec else { continue };
         let Some(name) = attestation.by.clone().filter(|name| name != caller) else { continue };
         let reference = ObjectRef::Attestation(attestation.bundle.clone(), attestation.kind.clone(), name.clone());
@@ -43,22 +44,23 @@ fn bind_attestations(documents: &mut Vec<Document>, caller: &Principal, catalog:
         }
     }
     if has_renamed {
-        merge_attestations(documents, caller);
+        merge_attestations(items, document, caller);
     }
 }
 
 /// Merges attestations that now have the same bundle, type and author, keeping the evidence of all.
-fn merge_attestations(documents: &mut Vec<Document>, caller: &Principal) {
+fn merge_attestations<T>(items: &mut Vec<T>, document: fn(&mut T) -> &mut Document, caller: &Principal) {
     let mut positions = BTreeMap::new();
-    for document in std::mem::take(documents) {
-        if let Spec::Attestation(next) = &document.spec {
-            let position = *positions.entry(document.spec.reference(caller)).or_insert(documents.len());
-            if let Some(Document { spec: Spec::Attestation(first), .. }) = documents.get_mut(position) {
+    for mut item in std::mem::take(items) {
+        let spec = &document(&mut item).spec;
+        if let Spec::Attestation(next) = spec {
+            let position = *positions.entry(spec.reference(caller)).or_insert(items.len());
+            if let Some(Document { spec: Spec::Attestation(first), .. }) = items.get_mut(position).map(document) {
                 first.evidence = format!("{}; {}", first.evidence, next.evidence);
                 continue;
             }
         }
-        documents.push(document);
+        items.push(item);
     }
 }
 

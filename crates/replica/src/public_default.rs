@@ -7,8 +7,8 @@ use tidegate_model::{Access, Command, Spec};
 /// Makes each product that `command` creates public, unless it names its access.
 pub(crate) fn bind(command: &mut Command) {
     match command {
-        Command::Apply(documents) => {
-            for document in documents {
+        Command::Apply(_) | Command::Merge(_) => {
+            for document in command.documents_mut() {
                 if let Spec::Product(product) = &mut document.spec {
                     product.access.get_or_insert(Access::PublicByDefault);
                 }

@@ -47,7 +47,7 @@ fn exceeds_limit(before: &Snapshot, after: &Snapshot, product: &str) -> bool {
 /// Whether the command applies a hold or an override with a selector.
 fn may_add(command: &Command) -> bool {
     match command {
-        Command::Apply(documents) => documents.iter().any(|document| match &document.spec {
+        Command::Apply(_) | Command::Merge(_) => command.documents().any(|document| match &document.spec {
             Spec::Hold(hold) => matches!(hold.scope, HoldScope::Selector(_)),
             Spec::Override(spec) => matches!(spec.target, OverrideTarget::Selector(_)),
             _ => false, // No other kind has a selector that every check evaluates.

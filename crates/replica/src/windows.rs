@@ -26,8 +26,8 @@ pub(crate) fn rejection(command: &Command) -> Option<types::Rejection> {
 /// The holds with an invalid window, each with its document index and error.
 fn invalid_windows(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
     match command {
-        Command::Apply(documents) => {
-            let holds = (0..).zip(documents).filter_map(|(number, document)| match &document.spec {
+        Command::Apply(_) | Command::Merge(_) => {
+            let holds = (0..).zip(command.documents()).filter_map(|(number, document)| match &document.spec {
                 Spec::Hold(hold) => Some((number, hold)),
                 _ => None, // Other kinds have no window.
             });

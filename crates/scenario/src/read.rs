@@ -14,7 +14,7 @@ mod request;
 use tidegate_manifest::read::{Context, Errors, Fields, values};
 use tidegate_manifest::tree::{Budget, Data, Node, read};
 use tidegate_manifest::{ManifestError, Source};
-use tidegate_model::{Document, Invalid};
+use tidegate_model::{Invalid, Manifest};
 
 use self::clock::Clock;
 pub use self::manifests::ReadFile;
@@ -92,7 +92,7 @@ fn scenario(source: &Source, files: &ReadFile<'_>, context: &mut Context<'_>, no
 }
 
 /// Decodes the manifests of `objects`.
-fn documents(context: &mut Context<'_>, source_name: &str, manifests: &Manifests) -> Vec<Document> {
+fn documents(context: &mut Context<'_>, source_name: &str, manifests: &Manifests) -> Vec<Manifest> {
     manifests.documents(source_name).unwrap_or_else(|errors| {
         errors.into_iter().for_each(|error| context.push(error));
         Vec::new()

@@ -2,7 +2,7 @@
 
 use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
-use tidegate_model::{Document, ObjectKind, Principal, ReleaseId, RequestId, Timestamp, Transition, named_enum};
+use tidegate_model::{Manifest, ObjectKind, Principal, ReleaseId, RequestId, Timestamp, Transition, named_enum};
 
 use crate::response::{Expectation, Value};
 
@@ -17,7 +17,7 @@ pub struct Scenario {
     pub(crate) seed: String,
     /// Whether checks are evidence, as on a cluster.
     pub(crate) live_checks: bool,
-    pub(crate) objects: Vec<Document>,
+    pub(crate) objects: Vec<Manifest>,
     /// The source of `objects`, for error locations.
     pub(crate) manifests: Manifests,
     pub(crate) steps: Vec<Step>,
@@ -29,7 +29,7 @@ pub(crate) struct Manifests(pub Vec<(Option<String>, Node)>);
 
 impl Manifests {
     /// Decodes them in order.
-    pub(crate) fn documents(&self, source_name: &str) -> Result<Vec<Document>, Vec<ManifestError>> {
+    pub(crate) fn documents(&self, source_name: &str) -> Result<Vec<Manifest>, Vec<ManifestError>> {
         let (mut documents, mut errors) = (Vec::new(), Vec::new());
         for (file, manifest) in &self.0 {
             match tidegate_manifest::decode(file.as_deref().unwrap_or(source_name), manifest) {

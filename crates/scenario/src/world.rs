@@ -215,7 +215,7 @@ fn name(command: &Command) -> String {
     match command {
         Command::ControllerStep(steer) => format!("{:?} of {}", steer.step, steer.release),
         Command::Transition(transition) => format!("{:?} of {}", transition.verb, transition.release),
-        Command::Apply(documents) => format!("apply of {} objects", documents.len()),
+        Command::Apply(_) | Command::Merge(_) => format!("apply of {} objects", command.documents().count()),
         Command::Delete(delete) => format!("delete of {}", delete.object),
         Command::Batch(commands) => format!("batch of {}", commands.len()),
         _ => "cluster change".to_owned(), // Rollout tests have no step for the other commands.

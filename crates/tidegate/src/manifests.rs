@@ -2,22 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_client::{Client, Consistency, Error as ClientError, FieldViolation, Refusal, Run, Written};
-use tidegate_manifest::reconcile::Desired;
+use tidegate_client::{Client, Error as ClientError, FieldViolation, Refusal, Run, Written};
 use tidegate_manifest::tree::{self, Mark, Node};
 use tidegate_manifest::{Located, Source};
-use tidegate_model::{Command, Delete, Document, Object, ObjectRef, RequestId};
+use tidegate_model::{Command, Delete, Document, Manifest, ObjectRef, RequestId};
 
 use crate::cli::Files;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{files, names, prune};
 
+/// Each object that manifests would create or change, as a whole.
+pub type Merged = BTreeMap<ObjectRef, Document>;
+
 /// All documents of one call.
 #[derive(Debug)]
 pub struct Manifests {
     /// In request order.
-    pub documents: Vec<Document>,
+    pub documents: Vec<Manifest>,
     /// What `--prune` deletes.
     pub deletions: Vec<Delete>,
     locations: Vec<Located<ObjectRef>>,
@@ -25,7 +27,7 @@ pub struct Manifests {
 }
 
 impl Manifests {
-    /// Reads the `-f` paths, reporting all errors at once, and adapts them to the objects that the cluster has.
+    /// Reads the `-f` paths, reporting all errors at once, and finds what `--prune` deletes.
     pub async fn read(client: &Client, files: &Files) -> Outcome<Self> {
         let skipped = files::skipped_directory(&files.files).filter(|_| !files.recursive);
         if let Some(skipped) = skipped.as_ref().filter(|_| !files.prune.is_empty()) {
@@ -39,14 +41,8 @@ impl Manifests {
             note("to read subdirectories, add --recursive");
         }
         let sources = sources?;
-        let located = tidegate_manifest::parse_desired(&sources)?;
-        let dependent = located.iter().filter(|located| located.value.depends_on_state());
-        let mut stored = BTreeMap::new();
-        for kind in dependent.map(|located| located.value.document().spec.kind()).collect::<BTreeSet<_>>() {
-            let objects = client.list(kind, None, Consistency::Linearizable).await?.value;
-            stored.extend(objects.into_iter().map(|object| (object.reference(), object)));
-        }
-        let mut manifests = Self::new(sources, located, &stored);
+        let located = tidegate_manifest::parse_manifests(&sources)?;
+        let mut manifests = Self::new(sources, located);
         // A failed export can leave an empty file behind.
         manifests.empty().for_each(|name| note(format_args!("warning: {name}: has no document")));
         let named = manifests.locations.iter().map(|location| location.value.clone()).collect();
@@ -54,19 +50,20 @@ impl Manifests {
         Ok(manifests)
     }
 
-    /// The apply, followed by the deletions.
+    /// The merge, followed by the deletions.
     pub fn commands(&self) -> Vec<Command> {
-        [Command::Apply(self.documents.clone())].into_iter().chain(self.deletions.iter().cloned().map(Command::Delete)).collect()
+        [Command::Merge(self.documents.clone())].into_iter().chain(self.deletions.iter().cloned().map(Command::Delete)).collect()
     }
 
-    /// Writes all changes as one log entry, or validates that.
-    pub async fn submit(&self, client: &Client, id: &RequestId, run: Run) -> Outcome<Written> {
-        let written = if self.deletions.is_empty() {
-            client.apply(&self.documents, id, run).await
-        } else {
-            client.batch(&self.commands(), id, run).await
-        };
-        written.map_err(|error| self.locate_error(error))
+    /// Writes all changes as one log entry.
+    pub async fn commit(&self, client: &Client, id: &RequestId) -> Outcome<Written> {
+        client.batch(&self.commands(), id, Run::Commit).await.map_err(|error| self.locate_error(error))
+    }
+
+    /// Has the cluster merge and validate them, and changes nothing.
+    pub async fn preview(&self, client: &Client, id: &RequestId) -> Outcome<(Written, Merged)> {
+        let (written, merged) = client.preview_merge(&self.commands(), id).await.map_err(|error| self.locate_error(error))?;
+        Ok((written, merged.into_iter().map(|document| (names::of_document(&document), document)).collect()))
     }
 
     /// Sources without a document.
@@ -75,12 +72,12 @@ impl Manifests {
         self.sources.iter().map(|source| source.name.as_str()).filter(move |name| !full.contains(name))
     }
 
-    fn new(sources: Vec<Source>, located: Vec<Located<Desired>>, stored: &BTreeMap<ObjectRef, Object>) -> Self {
-        let resolve = |Located { value, source_name, line, column }: Located<Desired>| {
-            let name = names::of_document(value.document());
-            (value.resolve(stored.get(&name)), Located { value: name, source_name, line, column })
+    fn new(sources: Vec<Source>, located: Vec<Located<Manifest>>) -> Self {
+        let split = |Located { value, source_name, line, column }: Located<Manifest>| {
+            let name = names::of_document(&value.document);
+            (value, Located { value: name, source_name, line, column })
         };
-        let (documents, locations) = located.into_iter().map(resolve).unzip();
+        let (documents, locations) = located.into_iter().map(split).unzip();
         Self { documents, deletions: Vec::new(), locations, sources }
     }
 
@@ -155,8 +152,8 @@ mod tests {
     use super::*;
 
     fn parse(sources: Vec<Source>) -> Manifests {
-        let located = tidegate_manifest::parse_desired(&sources).unwrap();
-        Manifests::new(sources, located, &BTreeMap::new())
+        let located = tidegate_manifest::parse_manifests(&sources).unwrap();
+        Manifests::new(sources, located)
     }
 
     fn manifests() -> Manifests {

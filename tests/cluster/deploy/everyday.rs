@@ -485,10 +485,7 @@ async fn a_full_promotion_completes_every_board_that_is_not_stopped() {
 
     let manifest = site.cluster.folder.path().join("product.yaml");
     std::fs::write(&manifest, "{kind: product, id: app, default_cohort: stable, per_board: false}").expect("it is writable");
-    for _ in 0..2 {
-        let (_, stderr) = site.run(&format!("apply -f {}", manifest.display()), 0).await;
-        assert_has(&stderr, &["SETTING_KEPT: product app keeps `per_board: true`"]);
-    }
+    assert_has(&site.run(&format!("apply -f {}", manifest.display()), 1).await.1, &["per_board", "cannot be turned off"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -585,12 +582,14 @@ async fn a_mistyped_device_or_release_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_freeze_is_extended_but_not_shortened() {
+async fn a_freeze_replaces_no_other() {
     let site = Site::start("").await;
-    site.run("freeze app --until 3d --reason audit", 0).await;
-    assert_has(&site.run("freeze app --until 1d", 2).await.1, &["(audit)", "lift it first"]);
-    site.run("freeze app", 0).await;
-    site.run("freeze app --until 300d", 2).await;
+    for flags in ["--until 2100-01-03 --reason audit", "--until 2100-01-01", "--reason outage"] {
+        site.run(&format!("freeze app {flags}"), 0).await;
+    }
+    for (id, terms) in [("", &["2100-01-03", "audit"][..]), (".2", &["2100-01-01"]), (".3", &["outage"])] {
+        assert_has(&site.run(&format!("get hold freeze:app{id}"), 0).await.0, terms);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -615,26 +614,38 @@ async fn a_truncated_image_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_that_drops_the_reported_environment_warns() {
+async fn apply_and_diff_leave_alone_what_they_have_not_set() {
     let site = Site::of(Cluster::start(1).await);
-    site.cluster
-        .apply("[{kind: product, id: app, default_cohort: all, allow_unregistered: true}, {kind: cohort, id: all, product: app}]")
-        .await;
-    let check = serde_json::json!({"product": "app", "device": "d1", "attributes": {"env": "test", "model": "pi"}});
+    site.run("deploy FILE --product app --version 1.0.0 --protocol ddi --no-wait", 0).await;
+    site.run("deploy FILE --product deployed --version 1.0.0 --no-wait", 0).await;
+    site.cluster.apply("[{kind: product, id: app, poll_interval: 1m}, {kind: product, id: applied}]").await;
+    let get = async |id: &str| {
+        let mut product: Value =
+            serde_json::from_str(&site.run(&format!("get product {id} -o json"), 0).await.0).expect("it is JSON");
+        (product["id"], product["status"]) = (Value::Null, Value::Null);
+        product
+    };
+    assert_eq!(get("applied").await, get("deployed").await);
+
+    let manifest = site.cluster.folder.path().join("product.yaml");
+    std::fs::write(&manifest, "{kind: product, id: app}").expect("it is writable");
+    let (diff, _) = site.run(&format!("diff -f {}", manifest.display()), 0).await;
+    assert_eq!(diff, "product app\n  - poll_interval: \"1m\"\n");
+    site.run(&format!("apply -f {}", manifest.display()), 0).await;
+    let product = get("app").await;
+    assert_eq!((&product["protocols"], &product["poll_interval"]), (&json!(["ddi"]), &Value::Null));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_keeps_the_reported_environment() {
+    let site = Site::of(Cluster::start(1).await);
+    let test = "{kind: cohort, id: test, product: app, rules: [{attributes: {env: [test]}}]}";
+    site.cluster.apply(&format!("[{{kind: product, id: app}}, {test}, {{kind: device, id: d1, product: app}}]")).await;
+    let check = json!({"product": "app", "device": "d1", "attributes": {"env": "test"}});
     site.cluster.device(0).check(&check, TIMEOUT).await.expect("it responds");
-    let is_known = || async { site.run("device list --known --product app", 0).await.0.contains("d1").then_some(()) };
-    wait::until("the device is known", TIMEOUT, is_known).await;
-    let manifest = site.cluster.folder.path().join("device.yaml");
-    for (verb, attributes, warns) in [("diff", "", true), ("apply", "", true), ("apply", "env: test", false)] {
-        let device = format!("{{kind: device, id: d1, product: app, attributes: {{{attributes}}}}}");
-        std::fs::write(&manifest, device).expect("it is writable");
-        let (_, stderr) = site.run(&format!("{verb} -f {}", manifest.display()), 0).await;
-        assert_eq!(
-            stderr.contains("ATTRIBUTE_IGNORED: device d1 reports env=test, which"),
-            warns,
-            "{verb} {attributes}: {stderr}"
-        );
-    }
+    let is_in_test =
+        || async { site.run("device list --known --product app --cohort test", 0).await.0.contains("d1").then_some(()) };
+    wait::until("the device is in the cohort of its environment", TIMEOUT, is_in_test).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 
 use tidegate_controller::known_device;
 use tidegate_controller::scans::{failed_releases, operator_holds};
-use tidegate_model::device::is_authoritative;
 use tidegate_model::{
-    BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, HoldId, HoldKind, HoldScope, HoldSpec, ObjectKind,
-    ObjectRef, OverrideId, OverrideSpec, OverrideTarget, Product, ProductId, Spec, Transition, Verb,
+    BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, HoldKind, HoldScope, HoldSpec, ObjectKind, ObjectRef,
+    OverrideId, OverrideSpec, OverrideTarget, Product, ProductId, Spec, Transition, Verb,
 };
-use tidegate_planning::promotion;
+use tidegate_planning::{holds, promotion};
 use tidegate_replica::{RequestError, Result};
 
 use super::plan::{Dialog, Plan, duration};
@@ -37,7 +36,10 @@ pub fn hold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     let until = duration("for", &dialog.form.text("for", "Duration", "", DURATION_HINT))?.map(|span| cx.view.now.plus(span));
     let kind = HoldKind::parse(&kind).ok_or_else(|| RequestError::field("kind", kind, "must be a kind of hold"))?;
     let spec = |name @ (product, key): &Name| {
-        let id = HoldId::new(&derived_id(kind.as_str(), name)).expect("it is a valid id");
+        let id = holds::free_id(&cx.view.catalog, product, cx.view.now, |suffix| {
+            derived_id(&format!("{}{suffix}", kind.as_str()), name)
+        });
+        let id = id.expect("a kind, a number and a digest fit an id");
         Spec::Hold(HoldSpec { until, ..HoldSpec::new(id, product.clone(), HoldScope::Device(key.clone()), kind) })
     };
     let plan = Plan::apply(cx, "Hold", devices.iter().map(spec).collect());
@@ -114,7 +116,7 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
         vec![format!("Cohort {cohort} decides the updates of {} from now on.", text::count(devices.len() as u64, "device"))];
     if devices.iter().any(|(product, key)| catalog.records().get(product, key.as_str()).is_none()) {
         effects.push(
-            "This registers devices, with their current tags. Once a cohort has registered devices, stages with a roster \
+            "This registers devices. Once a cohort has registered devices, stages with a roster \
              admit only those; the built-in canaries are not affected."
                 .to_owned(),
         );
@@ -122,13 +124,12 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
     Ok(Some(Plan { effects, devices, ..Plan::apply(cx, "Move", specs) }))
 }
 
-/// The record of a known device. A new one keeps the reported facts that it replaces.
+/// The record of a known device, which is empty if it has none yet.
 pub(super) fn record(cx: &Context<'_>, product: &Product, key: &DeviceKey) -> Option<Device> {
-    let (catalog, id) = (&cx.view.catalog, &product.id);
-    let known = known_device(catalog, &cx.view.health, product, key)?;
-    let attributes = known.attributes.into_iter().filter(|(name, _)| is_authoritative(name)).collect();
-    let new = Device { attributes, tags: known.tags, ..Device::new(key.clone(), id.clone()) };
-    Some(catalog.records().get(id, key.as_str()).map_or(new, |record| record.to_stored(id).body))
+    let stored = cx.view.catalog.records().get(&product.id, key.as_str()).map(|record| record.to_stored(&product.id).body);
+    stored.or_else(|| {
+        known_device(&cx.view.catalog, &cx.view.health, product, key).map(|_| Device::new(key.clone(), product.id.clone()))
+    })
 }
 
 pub fn override_bundle(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {

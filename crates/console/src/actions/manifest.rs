@@ -1,9 +1,8 @@
 //! Editing objects as manifests.
 
 use tidegate_manifest::print::{self, Value};
-use tidegate_manifest::reconcile::Desired;
 use tidegate_manifest::{Located, ManifestError, Source};
-use tidegate_model::{Command, ObjectKind, ObjectRef};
+use tidegate_model::{Command, Manager, Manifest, ObjectKind, ObjectRef};
 use tidegate_proto::types::v1::FieldViolation;
 use tidegate_replica::{RequestError, Result};
 
@@ -16,6 +15,8 @@ const FIELD: &str = "manifest";
 
 pub fn edit(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     (dialog.title, dialog.back) = ("Edit manifests".to_owned(), "/".to_owned());
+    dialog.form.hidden("kind");
+    dialog.form.hidden("id");
     let stored = stored(cx);
     let text = dialog.form.area(
         FIELD,
@@ -27,11 +28,12 @@ pub fn edit(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     if !dialog.is_submitted {
         return Ok(None);
     }
-    let resolve = |Located { value: desired, .. }: Located<Desired>| {
-        let stored = cx.view.catalog.get(&desired.document().spec.reference(cx.caller.principal()));
-        pinned(cx, desired.resolve(stored.as_ref()))
+    let prepare = |Located { value: manifest, .. }: Located<Manifest>| {
+        let is_loaded = loaded(cx).ok().flatten() == Some(manifest.document.spec.reference(cx.caller.principal()));
+        let manager = if is_loaded { Manager::Editor } else { Manager::Apply };
+        Manifest { document: pinned(cx, manifest.document), manager, ..manifest }
     };
-    let command = Some(Command::Apply(parse(&text)?.into_iter().map(resolve).collect()));
+    let command = Some(Command::Merge(parse(&text)?.into_iter().map(prepare).collect()));
     Ok(Some(Plan {
         command,
         verb: "Apply",
@@ -51,12 +53,15 @@ pub fn locate(cx: &Context<'_>, fields: &[FieldViolation]) -> Vec<FieldViolation
     fields.iter().map(locate).collect()
 }
 
+/// The object that the editor was opened with.
+fn loaded(cx: &Context<'_>) -> Result<Option<ObjectRef>> {
+    let name = ObjectKind::parse(cx.params.get("kind")).zip(cx.params.optional("id"));
+    name.map(|(kind, id)| ObjectRef::parse(kind, id)).transpose().map_err(invalid("id"))
+}
+
 /// The manifest of the requested object. It includes the revision, so that an edit cannot overwrite a later change.
 fn stored(cx: &Context<'_>) -> Result<String> {
-    let Some((kind, id)) = ObjectKind::parse(cx.params.get("kind")).zip(cx.params.optional("id")) else {
-        return Ok(String::new());
-    };
-    let name = ObjectRef::parse(kind, id).map_err(invalid("id"))?;
+    let Some(name) = loaded(cx)? else { return Ok(String::new()) };
     let object = cx.view.catalog.get(&name).ok_or_else(|| RequestError::not_found(&name))?;
     let mut manifest = print::manifest(&object);
     if let Value::Map(fields) = &mut manifest {
@@ -65,7 +70,7 @@ fn stored(cx: &Context<'_>) -> Result<String> {
     Ok(manifest.to_yaml())
 }
 
-fn parse(text: &str) -> Result<Vec<Located<Desired>>> {
+fn parse(text: &str) -> Result<Vec<Located<Manifest>>> {
     let refuse = |rule: String| RequestError::Invalid(vec![violation(rule)]);
     if text.len() > MANIFEST_BYTES_MAX {
         return Err(refuse(format!("must have at most {} KiB. Use `tidegate apply` for more.", MANIFEST_BYTES_MAX >> 10)));
@@ -76,7 +81,7 @@ fn parse(text: &str) -> Result<Vec<Located<Desired>>> {
         let message = ManifestError { source_name: format!("line {}", line.max(1)), line: 0, ..error };
         violation(format!("{message}\n{}", source.chars().take(160).collect::<String>()))
     };
-    let documents = tidegate_manifest::parse_desired(&[Source { name: FIELD.to_owned(), text: text.clone() }]);
+    let documents = tidegate_manifest::parse_manifests(&[Source { name: FIELD.to_owned(), text: text.clone() }]);
     let documents = documents.map_err(|errors| RequestError::Invalid(errors.into_iter().map(describe).collect()))?;
     if documents.is_empty() { Err(refuse("enter at least one manifest.".to_owned())) } else { Ok(documents) }
 }

@@ -245,8 +245,7 @@ fn cohort<'s>(
     if let Some(rule) = first {
         return view.cohorts.get_hashed(rule.cohort_hash, rule.cohort.as_str()).map(|cohort| &**cohort);
     }
-    let named = if record.is_none() { facts.attribute("cohort").and_then(find) } else { None };
-    named.or_else(|| find(product.default_cohort.as_ref()?.as_str()))
+    facts.attribute("cohort").and_then(find).or_else(|| find(product.default_cohort.as_ref()?.as_str()))
 }
 
 /// The cohort of the device's board below `parent`, or else that one.

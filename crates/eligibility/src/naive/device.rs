@@ -1,6 +1,5 @@
 //! The device of a request, with everything that is known of it.
 
-use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::hardware::Hardware;
 use tidegate_model::{
     Bundle, BundleId, Catalog, Cohort, Device as Record, DeviceFacts, DeviceKey, DeviceState, Feature, InstallMode, Product,
@@ -53,7 +52,7 @@ impl<'c> Device<'c> {
             return by_id(id.as_str());
         }
         let by_rule = cohorts.iter().copied().find(|cohort| cohort.body.rules.iter().any(|rule| rule.matches(self)));
-        let by_name = || self.request.attribute("cohort").filter(|_| self.record.is_none()).and_then(by_id);
+        let by_name = || self.attribute("cohort").and_then(by_id);
         by_rule.or_else(by_name).or_else(|| by_id(self.product.default_cohort.as_ref()?.as_str()))
     }
 
@@ -234,16 +233,16 @@ impl DeviceFacts for Device<'_> {
 
     fn attribute(&self, name: &str) -> Option<&str> {
         let Some(record) = self.record else { return self.request.attribute(name) };
-        let recorded = record.attributes.get(name);
+        let (recorded, reported) = (record.attributes.get(name), self.request.attribute(name));
         match name {
-            "cohort" => record.cohort.as_ref().map(tidegate_model::CohortId::as_str).or(recorded),
-            name if AUTHORITATIVE_ATTRIBUTES.contains(&name) => recorded,
-            name => self.request.attribute(name).or(recorded),
+            "cohort" => record.cohort.as_ref().map(tidegate_model::CohortId::as_str).or(recorded).or(reported),
+            "region" | "env" | "mf" | "fd" => recorded.or(reported),
+            _ => reported.or(recorded),
         }
     }
 
     fn has_tag(&self, tag: &str) -> bool {
-        match self.record {
+        match self.record.filter(|record| !record.tags.is_empty()) {
             Some(record) => record.tags.iter().any(|has| has == tag),
             None => self.request.tags.contains(&tag),
         }

@@ -265,6 +265,17 @@ fn the_earliest_cohort_with_a_matching_rule_wins_over_the_one_that_is_named() {
 }
 
 #[test]
+fn a_record_overrides_only_what_it_names() {
+    let mut world = World::graph();
+    world.cohort("eu", |cohort| cohort.rules.push(crate::testing::attribute("region", &["eu"])));
+    world.device("dev-1", |device| drop(device.attributes.insert("env".to_owned(), "prod".to_owned())));
+    world.expect(&on("r0"), after(0), Reason::OfferLatest, "r5");
+    for reported in [("region", "eu"), ("cohort", "eu")] {
+        world.expect(&Request { attributes: &[reported], ..on("r0") }, after(0), Reason::NoReleases, "");
+    }
+}
+
+#[test]
 fn g_58_a_release_that_does_not_fit_hides_nothing() {
     let mut world = World::graph();
     world.bundle("b5", |bundle| {

@@ -53,7 +53,7 @@ struct Summary<'a> {
 impl Summary<'_> {
     fn add_command(&mut self, command: &Command) {
         match command {
-            Command::Apply(documents) => documents.iter().for_each(|document| self.add_document(document)),
+            Command::Apply(_) | Command::Merge(_) => command.documents().for_each(|document| self.add_document(document)),
             Command::Transition(transition) => self.add(Action::of(&transition.verb).as_str(), target(transition)),
             Command::Delete(delete) => self.add("delete", delete.object.to_string()),
             Command::Settings(change) => {
@@ -172,7 +172,7 @@ fn fleet_limits(FleetLimitsChange { product, overrides }: &FleetLimitsChange) ->
 /// The wording below [`DETAILED_AUDIT`].
 fn brief(command: &Command) -> String {
     match command {
-        Command::Apply(documents) => format!("apply {}", documents.len()),
+        Command::Apply(_) | Command::Merge(_) => format!("apply {}", command.documents().count()),
         Command::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
         Command::Delete(delete) => format!("delete {}", delete.object),
         Command::Batch(commands) => format!("batch {}", commands.len()),

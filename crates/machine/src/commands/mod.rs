@@ -54,6 +54,7 @@ fn write(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
             Ok(())
         }
         Command::Apply(documents) => apply::execute(edit, documents),
+        Command::Merge(manifests) => apply::merge::execute(edit, manifests),
         Command::Transition(transition) => transition::execute(edit, transition),
         Command::Delete(delete) => delete::execute(edit, delete),
         Command::Settings(change) => control::change_settings(edit, change),

@@ -125,8 +125,8 @@ pub(crate) fn remainder(entry: &Entry, stops: &[CatalogChange], interim: Vec<Hol
             transition.expected_version = None;
             transition.verb != Verb::Pause
         }
-        Command::Apply(documents) => {
-            for document in documents.iter_mut().filter(|document| stopped.contains(&document.spec.reference(&entry.principal))) {
+        Command::Apply(_) | Command::Merge(_) => {
+            for document in part.documents_mut().filter(|document| stopped.contains(&document.spec.reference(&entry.principal))) {
                 document.expected_version = None;
             }
             true

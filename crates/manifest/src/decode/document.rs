@@ -1,16 +1,17 @@
 //! One document of any kind.
 
-use tidegate_model::{Document, ObjectKind};
+use std::collections::BTreeSet;
+
+use tidegate_model::{Document, Field, Manager, Manifest, ObjectKind, OnCreate};
 
 use super::context::{Context, Errors};
 use super::fields::{Fields, suggestion};
 use super::values;
-use crate::kinds;
-use crate::reconcile::{Desired, OnCreate};
 use crate::tree::{Data, Node, ScalarType, typos};
+use crate::{kinds, on_create};
 
 /// Decodes a document; `None` after reporting its errors.
-pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Desired> {
+pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Manifest> {
     let errors_before = context.error_count();
     let Data::Map(_) = &node.data else {
         let typo = typos::colon(node.quote()).map(|typo| format!(", and {typo}")).unwrap_or_default();
@@ -25,22 +26,36 @@ pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Desired> {
     fields.find("status");
     let expected_version = fields.optional("expected_version", values::number);
     let spec = kinds::read(kind, &mut fields);
-    let on_create = OnCreate::read(kind, &mut fields);
+    let on_create = on_create::read(kind, &mut fields);
     fields.finish();
     // Validating after a parse error would blame default values.
     if context.error_count() > errors_before {
         return None;
     }
     let spec = spec?;
-    let desired = Desired { document: Document { spec, expected_version }, on_create };
-    let mut errors = desired.document.spec.validate();
+    let mut errors = spec.validate();
     if errors.is_empty() && on_create != OnCreate::default() {
-        errors = desired.clone().resolve(None).spec.validate();
+        let mut created = spec.clone();
+        on_create.apply_to(&mut created);
+        errors = created.validate();
     }
     for invalid in errors {
         context.report(node.locate(&invalid.field), invalid);
     }
-    (context.error_count() == errors_before).then_some(desired)
+    let manifest =
+        Manifest { document: Document { spec, expected_version }, fields: named(node), on_create, manager: Manager::Apply };
+    (context.error_count() == errors_before).then_some(manifest)
+}
+
+/// The optional fields that a document names, also with `null`.
+fn named(node: &Node) -> BTreeSet<Field> {
+    let named = node.fields().iter().filter_map(|field| match field.name.as_str() {
+        "previous" | "next" => Some(Field::Placement),
+        // A map names only its own entries.
+        "attributes" if !field.value.is_null() => None,
+        name => Field::parse(name),
+    });
+    named.collect()
 }
 
 /// The fields that manifests of a kind have, without `kind` and `expected_version`.

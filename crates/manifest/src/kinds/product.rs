@@ -4,6 +4,7 @@ use tidegate_model::{Access, AttestationKind, CohortId, Feature, Product, Produc
 
 use super::Manifest;
 use crate::decode::fields::Fields;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{checked, flag, nested, set, small_number, span, text, texts, word};
 use crate::print::map::Map;
 use crate::print::value::Value;
@@ -11,6 +12,7 @@ use crate::print::value::Value;
 impl Manifest for Product {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let id = fields.required("id", checked(ProductId::new));
+        reject_empty(fields, &["version_scheme", "allow_unregistered"]);
         let scheme = fields.optional("version_scheme", word(Scheme::NAMES)).unwrap_or_default();
         let updaters = fields.optional("protocols", set(word(Updater::NAMES))).unwrap_or_default();
         let has_boards = fields.optional("per_board", flag).unwrap_or(false);
@@ -49,8 +51,9 @@ impl Manifest for Product {
             .text("version_scheme", self.scheme().as_str())
             .optional("public", self.access.map(|access| Value::Bool(access != Access::Private)))
             .flag("per_board", self.has(Feature::Boards))
-            .flag("allow_unregistered", self.allow_unregistered)
-            .optional_text("default_cohort", self.default_cohort.as_ref())
+            // Their defaults are not their empty values.
+            .put("allow_unregistered", Value::Bool(self.allow_unregistered))
+            .put("default_cohort", self.default_cohort.as_ref().map_or(Value::Null, Value::text))
             .optional_text("max_staleness", self.max_staleness)
             .some_texts("required_attestations", self.attestations())
             .optional_text("poll_interval", self.poll_interval)

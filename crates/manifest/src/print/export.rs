@@ -5,11 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Object, Release, ReleaseId, ReleaseSpec, RolloutState, Spec, continuous};
+use tidegate_model::{Object, OnCreate, Release, ReleaseId, ReleaseSpec, RolloutState, Spec, continuous};
 
 use super::value::Value;
-use crate::kinds;
-use crate::reconcile::OnCreate;
+use crate::{kinds, on_create};
 
 /// Manifests of these objects, ordered for a single apply: by kind, then by creation. Linked releases are adopted with their
 /// edges; an ACTIVE or PAUSED latest release is exported as a draft with the same placement, disabled if it is PAUSED.
@@ -34,7 +33,11 @@ pub fn export(objects: &[Object]) -> Vec<Value> {
         }
         other => (other.wanted(), OnCreate::default()),
     };
-    sorted.into_iter().map(adopted).map(|(spec, on_create)| on_create.print(kinds::print(&spec)).into_value()).collect()
+    sorted
+        .into_iter()
+        .map(adopted)
+        .map(|(spec, on_create)| on_create::print(on_create, kinds::print(&spec)).into_value())
+        .collect()
 }
 
 /// The predecessors of each release.

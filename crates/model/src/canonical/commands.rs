@@ -54,6 +54,7 @@ impl Canonical for Command {
             Self::RollbackSettings(change) => (9, change),
             Self::PruneReleases(prune) => (10, prune),
             Self::Retention(change) => (11, change),
+            Self::Merge(manifests) => (12, manifests),
         };
         tagged.encode(out);
     }

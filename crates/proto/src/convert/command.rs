@@ -33,6 +33,7 @@ impl From<&Command> for wire::Command {
     fn from(value: &Command) -> Self {
         let op = match value {
             Command::Apply(documents) => Op::Apply(wire::Apply { documents: documents.iter().map(Into::into).collect() }),
+            Command::Merge(manifests) => Op::Merge(wire::Merge { manifests: manifests.iter().map(Into::into).collect() }),
             Command::Transition(transition) => Op::Transition(transition.into()),
             Command::Delete(delete) => Op::Delete(delete.into()),
             Command::Batch(commands) => Op::Batch(wire::Batch { commands: commands.iter().map(Into::into).collect() }),
@@ -59,6 +60,7 @@ impl TryFrom<wire::Command> for Command {
     fn try_from(value: wire::Command) -> Result<Self, Malformed> {
         Ok(match alternative("op", value.op)? {
             Op::Apply(apply) => Self::Apply(inners("documents", apply.documents)?),
+            Op::Merge(merge) => Self::Merge(inners("manifests", merge.manifests)?),
             Op::Transition(transition) => Self::Transition(inner("transition", transition)?),
             Op::Delete(delete) => Self::Delete(inner("delete", delete)?),
             Op::Batch(batch) => Self::Batch(batch_of(batch.commands)?),

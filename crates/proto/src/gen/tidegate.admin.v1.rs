@@ -1121,6 +1121,9 @@ pub struct BatchResponse {
     pub warnings: ::prost::alloc::vec::Vec<super::super::types::v1::Warning>,
     #[prost(bool, tag = "4")]
     pub dry_run: bool,
+    /// For a dry run with a merge: the whole spec of each object that would be created or changed.
+    #[prost(message, repeated, tag = "5")]
+    pub merged: ::prost::alloc::vec::Vec<super::super::types::v1::Document>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetObjectRequest {

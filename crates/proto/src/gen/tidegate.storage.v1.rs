@@ -677,7 +677,7 @@ impl DdiActionState {
 /// One record.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StateRecord {
-    #[prost(oneof = "state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 13")]
     pub kind: ::core::option::Option<state_record::Kind>,
 }
 /// Nested message and enum types in `StateRecord`.
@@ -704,7 +704,21 @@ pub mod state_record {
         /// From cluster version 7. Older builds refuse a snapshot with such a record, so they cannot ignore a guard.
         #[prost(message, tag = "9")]
         Trust(super::TrustRecord),
+        /// From cluster version 9. The numbers 10 to 12 are those of StateExtension.
+        #[prost(message, tag = "13")]
+        AppliedFields(super::AppliedFields),
     }
+}
+/// The fields of an object that the last merge named, and that nothing else has changed since.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AppliedFields {
+    #[prost(message, optional, tag = "1")]
+    pub object: ::core::option::Option<super::super::types::v1::ObjectRef>,
+    #[prost(enumeration = "super::super::types::v1::Field", repeated, tag = "2")]
+    pub fields: ::prost::alloc::vec::Vec<i32>,
+    /// The names of a device's attributes.
+    #[prost(string, repeated, tag = "3")]
+    pub attributes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A piece of the encoding of one record that is too long for a snapshot file. Pieces follow one another directly.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1978,7 +1978,7 @@ pub struct OpenEnrolment {
 /// A command is applied atomically.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Command {
-    #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub op: ::core::option::Option<command::Op>,
 }
 /// Nested message and enum types in `Command`.
@@ -2002,6 +2002,9 @@ pub mod command {
         /// From cluster version 6. Older nodes refuse it.
         #[prost(message, tag = "8")]
         CascadeDelete(super::CascadeDelete),
+        /// From cluster version 9.
+        #[prost(message, tag = "9")]
+        Merge(super::Merge),
     }
 }
 /// Creates and updates objects. The result is validated, so forward references are allowed.
@@ -2009,6 +2012,37 @@ pub mod command {
 pub struct Apply {
     #[prost(message, repeated, tag = "1")]
     pub documents: ::prost::alloc::vec::Vec<Document>,
+}
+/// Merges manifests with the stored objects, and applies the result. It is what `tidegate apply` sends.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Merge {
+    #[prost(message, repeated, tag = "1")]
+    pub manifests: ::prost::alloc::vec::Vec<Manifest>,
+}
+/// The desired values of some fields of one object.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Manifest {
+    /// The values, with empty ones for the fields that it omits.
+    #[prost(message, optional, tag = "1")]
+    pub document: ::core::option::Option<Document>,
+    /// The fields that it names. A device's attributes are named one by one, by being in the document, so FIELD_ATTRIBUTES means
+    /// "these and no others".
+    #[prost(enumeration = "Field", repeated, tag = "2")]
+    pub fields: ::prost::alloc::vec::Vec<i32>,
+    #[prost(message, optional, tag = "3")]
+    pub on_create: ::core::option::Option<OnCreate>,
+    #[prost(enumeration = "Manager", tag = "4")]
+    pub manager: i32,
+}
+/// Values that count only if the object does not exist yet.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OnCreate {
+    #[prost(bool, optional, tag = "1")]
+    pub disabled: ::core::option::Option<bool>,
+    #[prost(bool, optional, tag = "2")]
+    pub required: ::core::option::Option<bool>,
+    #[prost(bool, optional, tag = "3")]
+    pub version_identifies_release: ::core::option::Option<bool>,
 }
 /// Several commands, applied atomically in order. Batches do not nest.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2403,6 +2437,246 @@ pub struct Proposal {
     pub state: ::prost::alloc::string::String,
     #[prost(string, tag = "12")]
     pub note: ::prost::alloc::string::String,
+}
+/// Who wrote a manifest, which decides what an omitted field means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Manager {
+    /// The same as MANAGER_APPLY.
+    Unspecified = 0,
+    /// An omitted field is reset if an earlier merge has set it, and otherwise stays.
+    Apply = 1,
+    /// An editor that showed the whole object: an omitted field is reset.
+    Editor = 2,
+}
+impl Manager {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "MANAGER_UNSPECIFIED",
+            Self::Apply => "MANAGER_APPLY",
+            Self::Editor => "MANAGER_EDITOR",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "MANAGER_UNSPECIFIED" => Some(Self::Unspecified),
+            "MANAGER_APPLY" => Some(Self::Apply),
+            "MANAGER_EDITOR" => Some(Self::Editor),
+            _ => None,
+        }
+    }
+}
+/// A top-level field that a manifest may omit. FIELD_PLACEMENT stands for `previous` and `next`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Field {
+    Unspecified = 0,
+    VersionScheme = 1,
+    PerBoard = 2,
+    AllowUnregistered = 3,
+    DefaultCohort = 4,
+    MaxStaleness = 5,
+    RequiredAttestations = 6,
+    PollInterval = 7,
+    TrustedKeys = 8,
+    ClientPhased = 9,
+    ActiveWindow = 10,
+    Retry = 11,
+    FlattenReasons = 12,
+    VersionIdentifiesRelease = 13,
+    Protocols = 14,
+    GatewayTokenSha256 = 15,
+    Rules = 16,
+    EntryRelease = 17,
+    Follows = 18,
+    FixedSalt = 19,
+    DefaultPolicy = 20,
+    Version = 21,
+    Artifacts = 22,
+    Requires = 23,
+    Provides = 24,
+    SecurityEpoch = 25,
+    Signatures = 26,
+    VersionRequirement = 27,
+    Required = 28,
+    Disabled = 29,
+    DeadEnd = 30,
+    Requirement = 31,
+    Urgency = 32,
+    InstallMode = 33,
+    PublishedAt = 34,
+    Notes = 35,
+    Placement = 36,
+    Trigger = 37,
+    Stages = 38,
+    OnGateFail = 39,
+    AutoComplete = 40,
+    InteractiveBypassesPhase = 41,
+    CriticalIgnoresDomains = 42,
+    Cohort = 43,
+    Attributes = 44,
+    Tags = 45,
+    State = 46,
+    TokenSha256 = 47,
+    Release = 48,
+    Bundle = 49,
+    From = 50,
+    Until = 51,
+    Window = 52,
+    CriticalPierces = 53,
+    Reason = 54,
+    StartsAt = 55,
+    EndsAt = 56,
+    Force = 57,
+    AllowDowngrade = 58,
+    Scope = 59,
+    Evidence = 60,
+    Public = 61,
+}
+impl Field {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FIELD_UNSPECIFIED",
+            Self::VersionScheme => "FIELD_VERSION_SCHEME",
+            Self::PerBoard => "FIELD_PER_BOARD",
+            Self::AllowUnregistered => "FIELD_ALLOW_UNREGISTERED",
+            Self::DefaultCohort => "FIELD_DEFAULT_COHORT",
+            Self::MaxStaleness => "FIELD_MAX_STALENESS",
+            Self::RequiredAttestations => "FIELD_REQUIRED_ATTESTATIONS",
+            Self::PollInterval => "FIELD_POLL_INTERVAL",
+            Self::TrustedKeys => "FIELD_TRUSTED_KEYS",
+            Self::ClientPhased => "FIELD_CLIENT_PHASED",
+            Self::ActiveWindow => "FIELD_ACTIVE_WINDOW",
+            Self::Retry => "FIELD_RETRY",
+            Self::FlattenReasons => "FIELD_FLATTEN_REASONS",
+            Self::VersionIdentifiesRelease => "FIELD_VERSION_IDENTIFIES_RELEASE",
+            Self::Protocols => "FIELD_PROTOCOLS",
+            Self::GatewayTokenSha256 => "FIELD_GATEWAY_TOKEN_SHA256",
+            Self::Rules => "FIELD_RULES",
+            Self::EntryRelease => "FIELD_ENTRY_RELEASE",
+            Self::Follows => "FIELD_FOLLOWS",
+            Self::FixedSalt => "FIELD_FIXED_SALT",
+            Self::DefaultPolicy => "FIELD_DEFAULT_POLICY",
+            Self::Version => "FIELD_VERSION",
+            Self::Artifacts => "FIELD_ARTIFACTS",
+            Self::Requires => "FIELD_REQUIRES",
+            Self::Provides => "FIELD_PROVIDES",
+            Self::SecurityEpoch => "FIELD_SECURITY_EPOCH",
+            Self::Signatures => "FIELD_SIGNATURES",
+            Self::VersionRequirement => "FIELD_VERSION_REQUIREMENT",
+            Self::Required => "FIELD_REQUIRED",
+            Self::Disabled => "FIELD_DISABLED",
+            Self::DeadEnd => "FIELD_DEAD_END",
+            Self::Requirement => "FIELD_REQUIREMENT",
+            Self::Urgency => "FIELD_URGENCY",
+            Self::InstallMode => "FIELD_INSTALL_MODE",
+            Self::PublishedAt => "FIELD_PUBLISHED_AT",
+            Self::Notes => "FIELD_NOTES",
+            Self::Placement => "FIELD_PLACEMENT",
+            Self::Trigger => "FIELD_TRIGGER",
+            Self::Stages => "FIELD_STAGES",
+            Self::OnGateFail => "FIELD_ON_GATE_FAIL",
+            Self::AutoComplete => "FIELD_AUTO_COMPLETE",
+            Self::InteractiveBypassesPhase => "FIELD_INTERACTIVE_BYPASSES_PHASE",
+            Self::CriticalIgnoresDomains => "FIELD_CRITICAL_IGNORES_DOMAINS",
+            Self::Cohort => "FIELD_COHORT",
+            Self::Attributes => "FIELD_ATTRIBUTES",
+            Self::Tags => "FIELD_TAGS",
+            Self::State => "FIELD_STATE",
+            Self::TokenSha256 => "FIELD_TOKEN_SHA256",
+            Self::Release => "FIELD_RELEASE",
+            Self::Bundle => "FIELD_BUNDLE",
+            Self::From => "FIELD_FROM",
+            Self::Until => "FIELD_UNTIL",
+            Self::Window => "FIELD_WINDOW",
+            Self::CriticalPierces => "FIELD_CRITICAL_PIERCES",
+            Self::Reason => "FIELD_REASON",
+            Self::StartsAt => "FIELD_STARTS_AT",
+            Self::EndsAt => "FIELD_ENDS_AT",
+            Self::Force => "FIELD_FORCE",
+            Self::AllowDowngrade => "FIELD_ALLOW_DOWNGRADE",
+            Self::Scope => "FIELD_SCOPE",
+            Self::Evidence => "FIELD_EVIDENCE",
+            Self::Public => "FIELD_PUBLIC",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FIELD_UNSPECIFIED" => Some(Self::Unspecified),
+            "FIELD_VERSION_SCHEME" => Some(Self::VersionScheme),
+            "FIELD_PER_BOARD" => Some(Self::PerBoard),
+            "FIELD_ALLOW_UNREGISTERED" => Some(Self::AllowUnregistered),
+            "FIELD_DEFAULT_COHORT" => Some(Self::DefaultCohort),
+            "FIELD_MAX_STALENESS" => Some(Self::MaxStaleness),
+            "FIELD_REQUIRED_ATTESTATIONS" => Some(Self::RequiredAttestations),
+            "FIELD_POLL_INTERVAL" => Some(Self::PollInterval),
+            "FIELD_TRUSTED_KEYS" => Some(Self::TrustedKeys),
+            "FIELD_CLIENT_PHASED" => Some(Self::ClientPhased),
+            "FIELD_ACTIVE_WINDOW" => Some(Self::ActiveWindow),
+            "FIELD_RETRY" => Some(Self::Retry),
+            "FIELD_FLATTEN_REASONS" => Some(Self::FlattenReasons),
+            "FIELD_VERSION_IDENTIFIES_RELEASE" => Some(Self::VersionIdentifiesRelease),
+            "FIELD_PROTOCOLS" => Some(Self::Protocols),
+            "FIELD_GATEWAY_TOKEN_SHA256" => Some(Self::GatewayTokenSha256),
+            "FIELD_RULES" => Some(Self::Rules),
+            "FIELD_ENTRY_RELEASE" => Some(Self::EntryRelease),
+            "FIELD_FOLLOWS" => Some(Self::Follows),
+            "FIELD_FIXED_SALT" => Some(Self::FixedSalt),
+            "FIELD_DEFAULT_POLICY" => Some(Self::DefaultPolicy),
+            "FIELD_VERSION" => Some(Self::Version),
+            "FIELD_ARTIFACTS" => Some(Self::Artifacts),
+            "FIELD_REQUIRES" => Some(Self::Requires),
+            "FIELD_PROVIDES" => Some(Self::Provides),
+            "FIELD_SECURITY_EPOCH" => Some(Self::SecurityEpoch),
+            "FIELD_SIGNATURES" => Some(Self::Signatures),
+            "FIELD_VERSION_REQUIREMENT" => Some(Self::VersionRequirement),
+            "FIELD_REQUIRED" => Some(Self::Required),
+            "FIELD_DISABLED" => Some(Self::Disabled),
+            "FIELD_DEAD_END" => Some(Self::DeadEnd),
+            "FIELD_REQUIREMENT" => Some(Self::Requirement),
+            "FIELD_URGENCY" => Some(Self::Urgency),
+            "FIELD_INSTALL_MODE" => Some(Self::InstallMode),
+            "FIELD_PUBLISHED_AT" => Some(Self::PublishedAt),
+            "FIELD_NOTES" => Some(Self::Notes),
+            "FIELD_PLACEMENT" => Some(Self::Placement),
+            "FIELD_TRIGGER" => Some(Self::Trigger),
+            "FIELD_STAGES" => Some(Self::Stages),
+            "FIELD_ON_GATE_FAIL" => Some(Self::OnGateFail),
+            "FIELD_AUTO_COMPLETE" => Some(Self::AutoComplete),
+            "FIELD_INTERACTIVE_BYPASSES_PHASE" => Some(Self::InteractiveBypassesPhase),
+            "FIELD_CRITICAL_IGNORES_DOMAINS" => Some(Self::CriticalIgnoresDomains),
+            "FIELD_COHORT" => Some(Self::Cohort),
+            "FIELD_ATTRIBUTES" => Some(Self::Attributes),
+            "FIELD_TAGS" => Some(Self::Tags),
+            "FIELD_STATE" => Some(Self::State),
+            "FIELD_TOKEN_SHA256" => Some(Self::TokenSha256),
+            "FIELD_RELEASE" => Some(Self::Release),
+            "FIELD_BUNDLE" => Some(Self::Bundle),
+            "FIELD_FROM" => Some(Self::From),
+            "FIELD_UNTIL" => Some(Self::Until),
+            "FIELD_WINDOW" => Some(Self::Window),
+            "FIELD_CRITICAL_PIERCES" => Some(Self::CriticalPierces),
+            "FIELD_REASON" => Some(Self::Reason),
+            "FIELD_STARTS_AT" => Some(Self::StartsAt),
+            "FIELD_ENDS_AT" => Some(Self::EndsAt),
+            "FIELD_FORCE" => Some(Self::Force),
+            "FIELD_ALLOW_DOWNGRADE" => Some(Self::AllowDowngrade),
+            "FIELD_SCOPE" => Some(Self::Scope),
+            "FIELD_EVIDENCE" => Some(Self::Evidence),
+            "FIELD_PUBLIC" => Some(Self::Public),
+            _ => None,
+        }
+    }
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -1,6 +1,6 @@
 //! Converts the state to snapshot records and back.
 //!
-//! The order is: meta, settings, fleet limits, tokens, objects, request results, changes, extensions. Oversized records are split into parts. Reading
+//! The order is: meta, settings, fleet limits, tokens, objects, applied fields, request results, changes, extensions. Oversized records are split into parts. Reading
 //! verifies the state machine's invariants and the catalog digest.
 
 use std::io;
@@ -51,6 +51,9 @@ impl Frozen for FrozenState {
         super::trust::records(&parts.trust).try_for_each(|record| write(Kind::Trust(record)))?;
         for object in parts.catalog.objects() {
             write(Kind::Object((&object).into()))?;
+        }
+        for (object, fields) in parts.applied.iter() {
+            write(Kind::AppliedFields(storage::AppliedFields::new(object, fields)))?;
         }
         for request in &parts.requests {
             write(Kind::Request(request_out(request)))?;
@@ -123,6 +126,10 @@ impl Reader {
                     return Err("duplicate object".to_owned());
                 }
             }
+            Kind::AppliedFields(record) => {
+                let (object, fields) = <(ObjectRef, _)>::try_from(record).map_err(|error| error.to_string())?;
+                parts.applied.set(&object, fields);
+            }
             Kind::Request(request) => parts.requests.push(Arc::new(request_in(request)?)),
             Kind::Change(change) => {
                 let names = change.objects.into_iter().map(ObjectRef::try_from).collect::<Result<Vec<_>, _>>();
@@ -191,6 +198,7 @@ fn meta_in(meta: &storage::StateMeta, cluster_id: u128) -> Result<StateParts, St
         trust: Default::default(),
         audit: AuditHead { count: meta.audit_count, head: Digest(array("audit_head", &meta.audit_head)?) },
         catalog: Catalog::default(),
+        applied: Default::default(),
         requests: Vec::new(),
         changes_floor: meta.change_floor,
         changes: Vec::new(),

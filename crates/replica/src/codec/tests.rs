@@ -138,6 +138,16 @@ fn rollback_settings_and_a_proposed_rollback_survive_a_snapshot() {
 }
 
 #[test]
+fn applied_fields_survive_a_snapshot() {
+    let (mut parts, product) = (state(0).parts(), tidegate_model::ObjectRef::Product(ProductId::new("os").unwrap()));
+    let fields =
+        tidegate_model::AppliedFields { fields: [tidegate_model::Field::Protocols].into(), attributes: ["env".into()].into() };
+    parts.applied.set(&product, fields.clone());
+    let again = read(records(&State::from_parts(parts).unwrap())).unwrap().parts();
+    assert_eq!(Vec::from_iter(again.applied.iter()), [(&product, &fields)]);
+}
+
+#[test]
 fn incomplete_and_foreign_snapshots_are_refused_by_name() {
     let complete = records(&state(3));
     let check = |records: Vec<Vec<u8>>, expected: &str| {

@@ -18,7 +18,7 @@ pub(super) fn objects(world: &mut World, scenario: &Scenario) -> Result<String, 
     let actual = match scenario.objects.as_slice() {
         [] => String::new(),
         documents => {
-            let result = world.write(None, None, Command::Apply(documents.to_vec()));
+            let result = world.write(None, None, Command::Merge(documents.to_vec()));
             let refused = |rejection: Box<Rejection>| {
                 let (_, message) = placed(&rejection, &scenario.source_name, &scenario.manifests);
                 Mismatch::new("the objects are applied", message)
@@ -56,7 +56,7 @@ pub(super) fn apply(
     let before = world.catalog().digest();
     let result = match manifests.documents(source_name) {
         Ok(documents) => {
-            let result = world.write(None, None, Command::Apply(documents));
+            let result = world.write(None, None, Command::Merge(documents));
             result.map_err(|rejection| placed(&rejection, source_name, manifests))
         }
         Err(errors) if errors.iter().any(ManifestError::is_unknown_field) => {

@@ -114,6 +114,9 @@ async fn devices_are_held_overridden_cleared_and_moved() {
         .expect(200, &["1 held"]);
     browser.get(page).await.expect(200, &["It is not offered", "Held by anonymous: ticket 17"]);
     assert_eq!(client.check("r0").await.reason, "HOLD_REPAIR");
+    browser.act("/actions/hold?device=os/d1&for=1h", &[]).await;
+    let holds = cluster.nodes[0].services().replica.read_linearizable().await.unwrap().state.catalog().holds().clone();
+    assert_eq!(Vec::from_iter(holds.values().map(|hold| hold.body.until.is_some())), [false, false, true], "it replaces no hold");
     browser.act("/actions/unhold?device=os/d1", &["Offered r1"]).await.expect(200, &["It is offered r1"]);
 
     let overridden = browser
@@ -182,7 +185,7 @@ async fn an_edit_shows_its_errors_and_diff_and_overwrites_no_later_change() {
         .submit(&loaded, "/edit", &[("manifest", "kind: product\r\nid: os\r\ncolour: red")])
         .await
         .expect(400, &["Line 3", "colour: red</textarea>"]);
-    let closed = [("manifest", "\n{kind: product, id: os, default_cohort: stable}")];
+    let closed = [("manifest", "\n{kind: product, id: os, version_scheme: semver, allow_unregistered: false}")];
     let preview = browser.submit(&loaded, "/edit", &closed).await.expect(200, &["<del>- allow_unregistered: true", "for 3 of 3"]);
     let audit = browser.submit(&preview, "/edit", &[("reason", "close it")]).await;
     browser
@@ -190,6 +193,19 @@ async fn an_edit_shows_its_errors_and_diff_and_overwrites_no_later_change() {
         .await
         .expect(200, &["close it", "<del>- allow_unregistered"]);
     browser.submit(&loaded, "/edit", &[]).await.expect(409, &["allow_unregistered: true"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pasted_manifest_resets_only_what_a_pasted_one_has_set() {
+    let (cluster, mut browser) = start_rollout().await;
+    apply(&mut browser, "{kind: product, id: os, max_staleness: 9s}").await;
+    let loaded = browser.get("/edit?kind=product&id=os").await;
+    let edit = [("manifest", "{kind: product, id: os, version_scheme: semver, max_staleness: 9s, poll_interval: 7m}")];
+    let preview = browser.submit(&loaded, "/edit", &edit).await;
+    browser.submit(&preview, "/edit", &[("reason", "less often")]).await.expect(200, &["Done: "]);
+    apply(&mut browser, "{kind: product, id: os}").await;
+    browser.get("/edit?kind=product&id=os").await.expect(200, &["version_scheme: semver", "poll_interval: 7m", "!max_staleness"]);
     cluster.stop().await;
 }
 

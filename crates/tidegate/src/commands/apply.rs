@@ -1,6 +1,6 @@
 //! `apply` and `diff`.
 
-use tidegate_client::{Client, Consistency, Effect, Run, Warning, Written};
+use tidegate_client::{Client, Consistency, Effect, Warning, Written};
 use tidegate_manifest::print::{self as manifest_print, Value};
 use tidegate_model::ObjectRef;
 use tidegate_planning::{diff, plural};
@@ -18,21 +18,24 @@ use crate::output::{columns, map, note, number, print, text};
 pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcome {
     let mut manifests = Manifests::read(client, &arguments.files).await?;
     if let Some(expected) = arguments.expected_version {
-        let [document] = manifests.documents.as_mut_slice() else {
+        let [manifest] = manifests.documents.as_mut_slice() else {
             return Err(Failure::usage("--expected-version requires exactly one document"));
         };
-        document.expected_version = Some(expected);
+        manifest.document.expected_version = Some(expected);
     }
     if compare::is_requested(&arguments.fleet) && !arguments.dry_run {
         return Err(Failure::usage("--devices requires --dry-run"));
     }
     let id = request_id(client, &arguments.request)?;
-    let run = if arguments.dry_run { Run::Dry } else { Run::Commit };
-    let written = manifests.submit(client, &id, run).await?;
-    if output == Output::Table || !compare::is_requested(&arguments.fleet) {
-        report(output, &written, arguments.dry_run);
+    if !arguments.dry_run {
+        report(output, &manifests.commit(client, &id).await?, false);
+        return Ok(());
     }
-    if arguments.dry_run { compare::compare(client, output, &manifests, &arguments.fleet).await } else { Ok(()) }
+    let (written, merged) = manifests.preview(client, &id).await?;
+    if output == Output::Table || !compare::is_requested(&arguments.fleet) {
+        report(output, &written, true);
+    }
+    compare::compare(client, output, &manifests, &merged, &arguments.fleet).await
 }
 
 /// Prints the field diff and the fleet comparison. With `--devices`, JSON and YAML output contain only the comparison.
@@ -47,19 +50,17 @@ pub async fn diff(client: &Client, output: Output, arguments: &Diff) -> Outcome 
     }
 }
 
-/// Returns the number of objects that would change. A dry run decides which those are, so that defaults never show as drift.
+/// Returns the number of objects that would change. The cluster merges them in a dry run, so the diff is what `apply` would do.
 async fn show_changes(client: &Client, output: Output, arguments: &Diff) -> Outcome<usize> {
     let manifests = Manifests::read(client, &arguments.files).await?;
     if arguments.exit_code && manifests.documents.is_empty() {
         return Err(Failure::usage("the manifests have no document, so there is nothing to compare"));
     }
-    let written = manifests.submit(client, &client.request_id(), Run::Dry).await?;
-    let wanted =
-        manifests.documents.iter().map(|document| Some(manifest_print::document(document))).chain(std::iter::repeat(None));
+    let (written, merged) = manifests.preview(client, &client.request_id()).await?;
     let mut changes = Vec::new();
-    for (outcome, wanted) in written.objects.iter().zip(wanted).filter(|(outcome, _)| outcome.effect != Effect::Unchanged) {
+    for outcome in written.objects.iter().filter(|outcome| outcome.effect != Effect::Unchanged) {
         let mut fields = Vec::new();
-        if let Some(wanted) = wanted {
+        if let Some(wanted) = merged.get(&outcome.object).map(manifest_print::document) {
             let read = if outcome.effect == Effect::Created {
                 None
             } else {
@@ -84,7 +85,7 @@ async fn show_changes(client: &Client, output: Output, arguments: &Diff) -> Outc
         print(output, &map([("changes", Value::List(list.collect())), ("config_version", number(written.config_version))]), &[]);
     }
     warn(&written);
-    compare::compare(client, output, &manifests, &arguments.fleet).await?;
+    compare::compare(client, output, &manifests, &merged, &arguments.fleet).await?;
     Ok(changes.len())
 }
 

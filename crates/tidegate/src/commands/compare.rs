@@ -1,10 +1,12 @@
 //! `--devices` of `diff` and `apply --dry-run`: how many devices would be offered what, before and after.
 
+use std::collections::BTreeSet;
+
 use tidegate_check::CheckRequest;
 use tidegate_client::eligibility::Snapshot;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Command, Object, ProductId, ReleaseId, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Field, Manager, Object, ProductId, ReleaseId, Timestamp, Transition, Verb};
 use tidegate_planning::comparison::{self, Decision, FleetComparison};
 
 use crate::cli::{Fleet, Output};
@@ -13,10 +15,10 @@ use crate::fleet::catalog::Names;
 use crate::fleet::devices::{self, Defaults};
 use crate::fleet::installed::{Installed, LOOKUPS_MAX};
 use crate::fleet::{DEVICES_MAX, PROGRESS_DEVICES};
-use crate::manifests::Manifests;
+use crate::manifests::{Manifests, Merged};
 use crate::output::{columns, map, note, number, print, text};
 use crate::time::parse_instant;
-use crate::{lookup, time};
+use crate::{lookup, names, time};
 
 /// Whether `--devices` is set. Without it, only table output compares, and only the registered devices of the changed products.
 pub fn is_requested(fleet: &Fleet) -> bool {
@@ -24,7 +26,7 @@ pub fn is_requested(fleet: &Fleet) -> bool {
 }
 
 /// Compares the fleet before and after applying the documents and `--publish`.
-pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fleet: &Fleet) -> Outcome {
+pub async fn compare(client: &Client, output: Output, manifests: &Manifests, merged: &Merged, fleet: &Fleet) -> Outcome {
     if !is_requested(fleet) && output != Output::Table {
         return Ok(());
     }
@@ -39,8 +41,9 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     if !is_requested(fleet) && !exported.value.iter().any(|object| matches!(object, Object::Device(_))) {
         return Ok(());
     }
-    let (before, after) = comparison::snapshots(&exported.value, exported.config_version, Command::Batch(commands), wall)
-        .map_err(|error| Failure::Refused(error.to_string()))?;
+    let (before, after) =
+        comparison::snapshots(&exported.value, exported.config_version, as_merged(commands, merged, &exported.value), wall)
+            .map_err(|error| Failure::Refused(error.to_string()))?;
 
     let names = Names::of(before.catalog().objects().chain(after.catalog().objects()));
     let only_product = names.products.keys().next().filter(|_| names.products.len() == 1);
@@ -96,6 +99,21 @@ fn commands(manifests: &Manifests, fleet: &Fleet) -> Outcome<Vec<Command>> {
         )));
     }
     Ok(commands)
+}
+
+/// The commands for a copy of the catalog, which does not know what `apply` has set: the manifest of each stored object that changes
+/// is replaced by the cluster's merge.
+fn as_merged(mut commands: Vec<Command>, merged: &Merged, objects: &[Object]) -> Command {
+    let stored: BTreeSet<_> = objects.iter().map(Object::reference).filter(|name| merged.contains_key(name)).collect();
+    for command in &mut commands {
+        let Command::Merge(manifests) = command else { continue };
+        for manifest in manifests {
+            let Some(name) = stored.get(&names::of_document(&manifest.document)) else { continue };
+            (manifest.document, manifest.manager) = (merged[name].clone(), Manager::Editor);
+            manifest.fields.extend(Field::ALL);
+        }
+    }
+    Command::Batch(commands)
 }
 
 /// Calls `each` with a check request for every registered device of the included products.

@@ -5,6 +5,7 @@
 
 mod kinds;
 mod links;
+pub(super) mod merge;
 mod policy;
 mod versions;
 
@@ -19,6 +20,7 @@ use crate::follows;
 use crate::index::cohort_of;
 use crate::limits;
 use crate::rejection::{Cause, FieldError};
+use crate::settings::SAFE_DEFAULTS;
 
 /// A document being applied.
 struct Item<'a> {
@@ -43,7 +45,20 @@ impl Item<'_> {
     }
 }
 
+/// Where documents come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    /// A program that sends whole objects.
+    Objects,
+    /// A merge of manifests.
+    Manifests,
+}
+
 pub(super) fn execute(edit: &mut Edit, documents: &[Document]) -> Result<(), Cause> {
+    write(edit, documents, Origin::Objects)
+}
+
+fn write(edit: &mut Edit, documents: &[Document], origin: Origin) -> Result<(), Cause> {
     let (count, max) = (documents.len(), limits::DOCUMENTS_MAX);
     super::rule(count <= max, "documents", count, || format!("must be at most {max}"))?;
     let documents = &*versions::normalize(edit, documents);
@@ -55,7 +70,7 @@ pub(super) fn execute(edit: &mut Edit, documents: &[Document]) -> Result<(), Cau
         })
         .collect();
     check_versions(documents, &items)?;
-    put_all(edit, &items);
+    put_all(edit, &items, origin);
     check_values(edit, &items)?;
     items.iter().filter(|item| !item.is_unchanged(edit)).try_for_each(|item| kinds::check_change(edit, item))?;
     for item in &items {
@@ -73,7 +88,9 @@ pub(super) fn execute(edit: &mut Edit, documents: &[Document]) -> Result<(), Cau
         kinds::warn(edit, item.spec, &item.name);
     }
     for item in &items {
-        if let Spec::Product(product) = item.spec {
+        if let Spec::Product(product) = item.spec
+            && edit.settings.cluster_version < SAFE_DEFAULTS
+        {
             kinds::product::warn_of_kept_settings(edit, product);
         }
     }
@@ -105,13 +122,18 @@ fn check_versions(documents: &[Document], items: &[Item<'_>]) -> Result<(), Caus
 }
 
 /// Stores all objects by kind. Their creation order is that of the documents.
-fn put_all(edit: &mut Edit, items: &[Item<'_>]) {
+fn put_all(edit: &mut Edit, items: &[Item<'_>], origin: Origin) {
     let first_seq = edit.reserve_order(items.len());
     let mut order: Vec<usize> = (0..items.len()).collect();
     order.sort_by_key(|i| items[*i].name.kind());
     for i in order {
         let seq = first_seq.saturating_add(u32::try_from(i).unwrap_or(u32::MAX));
-        kinds::put(edit, items[i].spec, seq);
+        match items[i].spec {
+            Spec::Product(product) if origin == Origin::Objects => {
+                kinds::put(edit, &Spec::Product(kinds::product::with_stored_features(edit, product)), seq);
+            }
+            spec => kinds::put(edit, spec, seq),
+        }
     }
     items.iter().for_each(|item| edit.name(item.name.clone()));
 }

@@ -13,21 +13,14 @@ use crate::settings::{IDENTIFYING_VERSIONS, OS_IMAGES, SAFE_DEFAULTS};
 
 impl Rules for Product {
     fn complete(&self, edit: &Edit, stored: Option<&Self>) -> Self {
-        let mut product = self.clone();
-        // A manifest that omits them must not reorder the releases, or take devices out of their board's cohort.
-        let has = |feature| self.has(feature) || stored.is_some_and(|stored| stored.has(feature));
-        if edit.settings.cluster_version >= OS_IMAGES {
-            product.set(Feature::NaturalVersions, has(Feature::NaturalVersions) && self.version_scheme == VersionScheme::SemVer);
-            product.set(Feature::Boards, has(Feature::Boards));
-        }
-        product.access = match stored {
+        let access = match stored {
             Some(stored) => self.access.filter(|access| *access != Access::PublicByDefault).or(stored.access),
             None => self.access.or((edit.settings.cluster_version >= SAFE_DEFAULTS).then_some(Access::Private)),
         };
         let stored = stored.map(|stored| stored.version_identifies_release);
         // New products default to true once the cluster version supports the field.
         let left_out = || stored.unwrap_or_else(|| (edit.settings.cluster_version >= IDENTIFYING_VERSIONS).then_some(true));
-        Self { version_identifies_release: self.version_identifies_release.or_else(left_out), ..product }
+        Self { version_identifies_release: self.version_identifies_release.or_else(left_out), access, ..self.clone() }
     }
 
     fn check(&self, found: &mut Findings<'_>) {
@@ -42,7 +35,9 @@ impl Rules for Product {
             return Err(("public", "cannot be set while device identity is `all`: lower that with `tidegate trust set`"));
         }
         let has_versions = |user: &ObjectRef| matches!(user.kind(), ObjectKind::Bundle | ObjectKind::Release);
-        if before.scheme() == after.scheme() || !edit.index().users(&self.reference()).any(has_versions) {
+        if before.has(Feature::Boards) && !after.has(Feature::Boards) && edit.settings.cluster_version >= SAFE_DEFAULTS {
+            Err(("per_board", "cannot be turned off"))
+        } else if before.scheme() == after.scheme() || !edit.index().users(&self.reference()).any(has_versions) {
             Ok(())
         } else if edit.settings.cluster_version < OS_IMAGES {
             Err(("version_scheme", "is fixed once the product has a release or bundle"))
@@ -61,7 +56,19 @@ impl Rules for Product {
     }
 }
 
-/// Names the settings that stay on although `wanted` lacks them. The product may be unchanged for that very reason.
+/// A whole product with the stored natural versions and boards. Its message has no field for either, so a program that builds one
+/// cannot name them.
+pub(in crate::commands::apply) fn with_stored_features(edit: &Edit, wanted: &Product) -> Product {
+    let (mut product, stored) = (wanted.clone(), edit.product(&wanted.id));
+    let has = |feature| wanted.has(feature) || stored.as_ref().is_some_and(|stored| stored.body.has(feature));
+    if edit.settings.cluster_version >= OS_IMAGES {
+        product.set(Feature::NaturalVersions, has(Feature::NaturalVersions) && wanted.version_scheme == VersionScheme::SemVer);
+        product.set(Feature::Boards, has(Feature::Boards));
+    }
+    product
+}
+
+/// The warning of entries below [`SAFE_DEFAULTS`] about the settings that stay on although `wanted` lacks them.
 pub(in crate::commands::apply) fn warn_of_kept_settings(edit: &mut Edit, wanted: &Product) {
     for (feature, setting) in [(Feature::NaturalVersions, "version_scheme: natural"), (Feature::Boards, "per_board: true")] {
         if !wanted.has(feature) && edit.product(&wanted.id).is_some_and(|stored| stored.body.has(feature)) {

@@ -10,9 +10,9 @@ use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Map, Value, json};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::fleet;
+use tidegate_machine::built_in::{self, DEFAULT_BAKE};
 use tidegate_manifest::{Source, print};
 use tidegate_model::{Document, Policy, ReleaseId, Span, Spec};
-use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
 use tidegate_simulator::targets::{Measurement, SIZES, Scenario};
 use tidegate_simulator::{Ending, Report, Symptom};
 
@@ -69,7 +69,7 @@ pub struct Arguments {
 async fn run_live_rollout(arguments: &Arguments, devices: u64) -> anyhow::Result<()> {
     tidegate_harness::binary::build(false)?;
     let cluster = Cluster::start_direct(3, "").await;
-    let policy = Spec::Policy(built_in(Span::from_secs(30)).of(ReleaseId::new(fleet::NEW)?));
+    let policy = Spec::Policy(built_in::gated(Span::from_secs(30)).of(ReleaseId::new(fleet::NEW)?));
     let policy = print::to_yaml(&[print::document(&Document { spec: policy, expected_version: None })]);
     cluster.apply(&format!("{}---\n{policy}", fleet::MANIFEST)).await;
     cluster.run(&["rollout", "publish", fleet::NEW]).await;
@@ -160,7 +160,7 @@ fn measure(scenario: Scenario, policy: &Policy, devices: u64, arguments: &Argume
 }
 
 fn policy(arguments: &Arguments) -> anyhow::Result<Policy> {
-    let Some(file) = &arguments.policy else { return Ok(built_in(DEFAULT_BAKE).of(ReleaseId::new("simulated")?)) };
+    let Some(file) = &arguments.policy else { return Ok(built_in::gated(DEFAULT_BAKE).of(ReleaseId::new("simulated")?)) };
     let name = file.display().to_string();
     let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
     let documents = tidegate_manifest::parse(&[Source { name: name.clone(), text }]).map_err(|errors| anyhow!("{errors:?}"))?;

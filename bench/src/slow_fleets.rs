@@ -3,8 +3,8 @@
 use std::time::Instant;
 
 use anyhow::Context as _;
+use tidegate_machine::built_in::{self, DEFAULT_BAKE};
 use tidegate_model::ReleaseId;
-use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
 use tidegate_simulator::slow_targets::{Release, SIZES};
 use tidegate_simulator::targets::Figure;
 use tidegate_simulator::{Kind, play_seeds};
@@ -42,7 +42,7 @@ pub struct Arguments {
 
 /// Prints a table for each size.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let policy = built_in(DEFAULT_BAKE).of(ReleaseId::new("simulated")?);
+    let policy = built_in::gated(DEFAULT_BAKE).of(ReleaseId::new("simulated")?);
     let fleets = if arguments.fleets.is_empty() { &Kind::ALL[..] } else { &arguments.fleets[..] };
     let releases = if arguments.releases.is_empty() { &Release::ALL[..] } else { &arguments.releases[..] };
     for &devices in &arguments.sizes {

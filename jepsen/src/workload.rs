@@ -199,7 +199,7 @@ pub async fn check(caller: &mut Caller, device: &mut Device, place: &Place, requ
 fn product(id: &str) -> String {
     format!(
         "{{kind: product, id: {id}, default_cohort: stable, allow_unregistered: true}}\n---\n\
-         {{kind: cohort, id: stable, product: {id}}}\n---\n\
+         {{kind: cohort, id: stable, product: {id}, default_policy: {{stages: [{{name: all}}]}}}}\n---\n\
          {{kind: bundle, id: {id}-b0, product: {id}, version: 1.0.0}}\n---\n\
          {{kind: release, id: {id}-0, product: {id}, cohort: stable, bundle: {id}-b0, version: 1.0.0, adopt: completed}}\n---\n"
     )

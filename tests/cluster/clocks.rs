@@ -30,7 +30,7 @@ fn manifest(begins: &str) -> String {
 ---
 {{kind: release, id: late1, product: late, cohort: stable, bundle: l1, version: 1.1.0, previous: [late0]}}
 ---
-{{kind: policy, release: late1, trigger: {{at: \"{begins}\"}}}}
+{{kind: policy, release: late1, trigger: {{at: \"{begins}\"}}, stages: [{{name: all}}]}}
 ---
 {{kind: product, id: slow, default_cohort: stable, allow_unregistered: true, version_scheme: semver}}
 ---

@@ -252,7 +252,7 @@ async fn a_feed_without_evidence_rolls_out_by_time() {
         fleet::catch_up(&site.cluster).await;
         site.cluster.device(0).get("/v1/appcast/app/stable.xml", TIMEOUT).await.expect("it responds").body.to_string()
     };
-    let (_, err) = site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    let (_, err) = site.run(&format!("{DEPLOY} --min-sample 1 --no-wait"), 0).await;
     assert_has(&err, &["sparkle clients do not identify themselves", "tidegate rollout ramp app-2.0.0 --bake 1d"]);
     assert!(!feed().await.contains("2.0.0"));
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["Sparkle clients get nothing"]);
@@ -267,7 +267,7 @@ async fn a_feed_without_evidence_rolls_out_by_time() {
     assert_has(&out, &["COMPLETED"]);
     assert!(!err.contains("need evidence"), "{err}");
 
-    site.run("deploy FILE --product app --version 4.0.0 --bake 1h --draft", 0).await;
+    site.run("deploy FILE --product app --version 4.0.0 --min-sample 1 --draft", 0).await;
     assert_has(&site.run("rollout publish app-4.0.0", 0).await.1, &["tidegate rollout ramp app-4.0.0 --bake 1d"]);
 
     let (out, _) = site.run("deploy FILE --product mac --version 44 --protocol sparkle --dry-run", 0).await;
@@ -457,13 +457,13 @@ async fn a_promotion_is_staged_and_a_retry_returns_its_first_result() {
     assert_eq!(site.run(line, 0).await.0, site.run(line, 0).await.0);
     assert_has(&site.run("rollout complete app-beta-7 --reason test --request-id a", 1).await.1, &["REQUEST_ID_REUSED"]);
     site.run("rollout complete app-beta-7 --reason test", 0).await;
-    let (_, err) = site.run("promote app --to prod", 0).await;
+    site.run("promote app --to prod", 0).await;
     let (out, _) = site.run("rollout status app-prod-7", 0).await;
-    assert!(out.contains("canary") && !err.contains("NOT_GATED"), "{out}{err}");
+    assert!(out.contains("canary"), "{out}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_that_bypass_gates_or_version_order_warn() {
+async fn a_write_that_bypasses_the_version_order_warns() {
     let site = Site::start("").await;
     let path = site.cluster.folder.path().join("git.yaml");
     let apply = async |manifest: &str| {
@@ -472,15 +472,8 @@ async fn writes_that_bypass_gates_or_version_order_warn() {
     };
     let lower = "[{kind: bundle, id: old, product: app, version: 0.9.0},
         {kind: release, id: old, product: app, cohort: stable, bundle: old, previous: [app-1.0.0], adopt: completed}]";
-    assert_has(&apply(lower).await, &["NOT_GATED: old", "BELOW_HIGHER_VERSION: old has a lower version than app-1.0.0"]);
+    assert_has(&apply(lower).await, &["BELOW_HIGHER_VERSION: old has a lower version than app-1.0.0"]);
     assert!(!apply(lower).await.contains("warning"), "an unchanged manifest publishes nothing");
-
-    let follower = |id: &str, more: &str| format!("{{kind: cohort, id: {id}, product: app, follows: stable{more}}}");
-    apply(&follower("open", "")).await;
-    apply(&follower("gated", ", default_policy: {stages: [{name: all, gate: {approvals: 1}}]}")).await;
-    let (_, err) = site.run(&format!("{DEPLOY} --no-wait"), 0).await;
-    assert!(err.contains("FOLLOWER_NOT_GATED: cohort open") && err.matches("NOT_GATED").count() == 1, "{err}");
-    assert_has(&apply(&follower("late", "")).await, &["FOLLOWER_NOT_GATED: cohort late"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

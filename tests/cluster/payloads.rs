@@ -180,14 +180,19 @@ async fn a_service_is_uploaded_sent_to_machines_and_reported() {
         ..RequestDeployPayloadToTargetsRequest::default()
     };
     let response = owner.request_deploy_payload_to_targets(deploy).await.expect("it is published");
-    assert!(response.metadata().get_all("tidegate-warning").iter().any(|warning| warning.as_bytes().starts_with(b"NOT_GATED: ")));
     let release = response.into_inner().release;
     fleet::catch_up(&cluster).await;
-    for (machine, is_target) in [("m1", true), ("m2", true), ("m3", false)] {
-        let ask = json!({"product": "web", "device": machine, "version": "0.9.0"});
-        let answer = cluster.device(1).check(&ask, TIMEOUT).await.expect("it answers").body;
-        assert_eq!(answer["target_release"] == release.as_str(), is_target, "{machine}: {answer}");
-    }
+    let offered = || async {
+        let mut offered = Vec::new();
+        for machine in ["m1", "m2", "m3"] {
+            let ask = json!({"product": "web", "device": machine, "version": "0.9.0"});
+            let answer = cluster.device(1).check(&ask, TIMEOUT).await.expect("it answers").body;
+            offered.extend((answer["target_release"] == release.as_str()).then_some(machine));
+        }
+        Some(offered).filter(|offered| !offered.is_empty())
+    };
+    let canaries = wait::until("a canary is admitted", TIMEOUT, offered).await;
+    assert!(matches!(canaries[..], ["m1" | "m2"]), "{canaries:?}");
     let running =
         ReportRunningVersionRequest { machine: "m1".to_owned(), service: "web".to_owned(), version: "1.0.0".to_owned() };
     owner.report_running_version(running).await.expect("the request succeeds");

@@ -25,7 +25,7 @@ default_cohort: stable
 allow_unregistered: true
 version_scheme: semver
 ---
-{kind: cohort, id: stable, product: app}
+{kind: cohort, id: stable, product: app, default_policy: {stages: [{name: all}]}}
 ---
 {kind: bundle, id: b0, product: app, version: 1.0.0}
 ---

@@ -71,6 +71,11 @@ pub fn product(id: &str) -> String {
     )
 }
 
+/// The same, with a cohort that offers each release to all devices at once.
+pub fn unstaged_product(id: &str) -> String {
+    product(id).replace("fixed_salt:", "default_policy: {stages: [{name: all}]}, fixed_salt:")
+}
+
 /// Manifests of a release and its bundle, both named `id`, with a file that suits all protocols. `fields` are added to the release.
 pub fn release(product: &str, id: &str, version: &str, fields: &str) -> String {
     let [md5, sha1, sha256, sha512] = [16, 20, 32, 64].map(|bytes| "ab".repeat(bytes));

@@ -44,11 +44,11 @@ steps:
     expect_error: INVALID_OBJECT
   - apply: [{kind: policy, release: r1, stages: [{name: a, domains: {key: fd, values: [x], parallel: 0}}]}]
     expect_error: INVALID_OBJECT
-  - apply: [{kind: policy, release: r1, trigger: {after: r1}}]
+  - apply: [{kind: policy, release: r1, trigger: {after: r1}, stages: [{name: all}]}]
     expect_error: INVALID_OBJECT
-  - apply: [{kind: policy, release: r1, trigger: {after: unheard-of}}]
+  - apply: [{kind: policy, release: r1, trigger: {after: unheard-of}, stages: [{name: all}]}]
     expect_error: INVALID_OBJECT
-  - apply: [{kind: policy, release: unheard-of}]
+  - apply: [{kind: policy, release: unheard-of, stages: [{name: all}]}]
     expect_error: INVALID_OBJECT
   - apply: [{kind: release, id: rx, product: os, cohort: nowhere, bundle: b1}]
     expect_error: INVALID_OBJECT

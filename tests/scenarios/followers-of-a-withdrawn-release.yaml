@@ -2,8 +2,8 @@ name: what happens to a release happens to its copies
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: app, version_scheme: dotted, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: app}
-  - {kind: cohort, id: beta, product: app, follows: stable}
+  - {kind: cohort, id: stable, product: app, default_policy: {stages: [{name: all}]}}
+  - {kind: cohort, id: beta, product: app, follows: stable, default_policy: {stages: [{name: all}], auto_complete: true}}
   - {kind: bundle, id: b1, product: app}
   - {kind: bundle, id: b2, product: app}
   - {kind: release, id: v1, product: app, cohort: stable, bundle: b1, version: "1.0"}

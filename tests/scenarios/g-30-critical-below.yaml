@@ -2,7 +2,7 @@ name: a release is critical for devices below a version
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: app, version_scheme: dotted, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: app, entry_release: v2}
+  - {kind: cohort, id: stable, product: app, entry_release: v2, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b2, product: app, version: "2.0"}
   - {kind: release, id: v2, product: app, cohort: stable, bundle: b2, version: "2.0", urgency: {critical_below: "1.5"}}
 steps:

@@ -2,9 +2,9 @@ name: a channel that follows another one has its releases and its own
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: app, version_scheme: dotted, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: app}
-  - {kind: cohort, id: beta, product: app, follows: stable}
-  - {kind: cohort, id: nightly, product: app, follows: beta}
+  - {kind: cohort, id: stable, product: app, default_policy: {stages: [{name: all}]}}
+  - {kind: cohort, id: beta, product: app, follows: stable, default_policy: {stages: [{name: all}], auto_complete: true}}
+  - {kind: cohort, id: nightly, product: app, follows: beta, default_policy: {stages: [{name: all}], auto_complete: true}}
   - {kind: bundle, id: b2, product: app, version: "2.0"}
   - {kind: bundle, id: b3, product: app, version: "3.0"}
   - {kind: bundle, id: b4, product: app, version: "4.0"}
@@ -22,7 +22,6 @@ steps:
   - do: {complete: v3}
   - do: {publish: v4}
   - expect_rollout: {release: v3@beta, state: COMPLETED}
-  - do: {complete: v4}
   - expect_rollout: {release: v4@nightly, state: COMPLETED}
   - do: {publish: v5}
   - check: {device: d1, version: "1.0"}

@@ -2,7 +2,7 @@ name: a release that needs a framework does not hide the one before it
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: app, version_scheme: dotted, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: app, entry_release: app1}
+  - {kind: cohort, id: stable, product: app, entry_release: app1, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b1, product: app, version: "1.0"}
   - {kind: bundle, id: b2, product: app, version: "2.0", requires: {frameworks: [{name: sdk, min: "15.04"}]}}
   - {kind: release, id: app1, product: app, cohort: stable, bundle: b1, version: "1.0", adopt: completed}

@@ -2,8 +2,8 @@ name: a newer staged package takes the place of the older one
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: click, version_scheme: dotted, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: click, entry_release: app1}
-  - {kind: cohort, id: rc-proposed, product: click, entry_release: rc1}
+  - {kind: cohort, id: stable, product: click, entry_release: app1, default_policy: {stages: [{name: all}]}}
+  - {kind: cohort, id: rc-proposed, product: click, entry_release: rc1, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b1, product: click, version: "1.0"}
   - {kind: bundle, id: b2, product: click, version: "2.0"}
   - {kind: bundle, id: b21, product: click, version: "2.1"}

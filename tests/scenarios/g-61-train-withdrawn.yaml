@@ -8,7 +8,7 @@ objects:
   - {kind: bundle, id: i13, product: image, version: "13", recalled: true}
   - {kind: release, id: image-12, product: image, cohort: stable, bundle: i12, version: "12"}
   - {kind: release, id: after, product: image, cohort: other, bundle: i12, version: "12"}
-  - {kind: policy, release: after, trigger: {after: image-12}}
+  - {kind: policy, release: after, trigger: {after: image-12}, stages: [{name: all}]}
 steps:
   - do: {publish: image-12}
   - at: 1h

@@ -18,9 +18,9 @@ objects:
   - {kind: release, id: clock, product: click, cohort: stable, bundle: c1, version: "1.0"}
   - {kind: release, id: notes, product: click, cohort: notes, bundle: c2, version: "2.0"}
   - {kind: release, id: maps, product: click, cohort: maps, bundle: c3, version: "3.0"}
-  - {kind: policy, release: clock, trigger: {after: image-12}}
-  - {kind: policy, release: notes, trigger: {after: image-12}}
-  - {kind: policy, release: maps, trigger: {after: image-12}}
+  - {kind: policy, release: clock, trigger: {after: image-12}, stages: [{name: all}]}
+  - {kind: policy, release: notes, trigger: {after: image-12}, stages: [{name: all}]}
+  - {kind: policy, release: maps, trigger: {after: image-12}, stages: [{name: all}]}
 steps:
   - do: {publish: image-12}
   - at: 3d

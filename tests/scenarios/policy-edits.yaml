@@ -25,5 +25,5 @@ steps:
   - expect_rollout: {release: r1, stage: extra}
   - do: {advance: r1}
   - do: {complete: r1}
-  - apply: [{kind: policy, release: r1}]
+  - apply: [{kind: policy, release: r1, stages: [{name: all}]}]
     expect_error: ILLEGAL_TRANSITION

@@ -2,7 +2,7 @@ name: what does not fit a device is not offered to it
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: os, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: os}
+  - {kind: cohort, id: stable, product: os, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b0, product: os}
   - {kind: bundle, id: b1, product: os, requires: {attributes: {model: [akita, husky], arch: [arm64]}}}
   - {kind: release, id: r0, product: os, cohort: stable, bundle: b0, version: 1.0.0, adopt: completed}

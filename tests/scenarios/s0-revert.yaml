@@ -2,7 +2,7 @@ name: a withdrawal may send a share of its devices back
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: os, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: os}
+  - {kind: cohort, id: stable, product: os, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b0, product: os, version: 1.0.0}
   - {kind: bundle, id: b1, product: os, version: 2.0.0}
   - {kind: bundle, id: b2, product: os, version: 3.0.0}

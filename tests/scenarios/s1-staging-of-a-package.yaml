@@ -31,7 +31,7 @@ steps:
   - expect_object: {kind: release, id: stable-12, software_version: "12", bundle: i12}
   - apply:
       - {kind: policy, release: stable-12, auto_complete: true, stages: [{name: all, exposure: {ramp: {groups: 2, interval: 1d}}}]}
-      - {kind: policy, release: app-2, trigger: {after: stable-12}}
+      - {kind: policy, release: app-2, trigger: {after: stable-12}, stages: [{name: all}]}
   - do: {publish: stable-12}
   - at: 12h
     check: {product: click, device: user, release: app-1, attributes: {framework.sdk: "15.04"}}

@@ -2,7 +2,7 @@ name: who failed too often waits a day
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: os, default_cohort: stable, allow_unregistered: true, retry: {limit: 3, backoff: 24h}}
-  - {kind: cohort, id: stable, product: os}
+  - {kind: cohort, id: stable, product: os, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b0, product: os, version: 1.0.0}
   - {kind: bundle, id: b1, product: os, version: 2.0.0}
   - {kind: release, id: r0, product: os, cohort: stable, bundle: b0, version: 1.0.0, adopt: completed}

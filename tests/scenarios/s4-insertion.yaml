@@ -2,7 +2,7 @@ name: a release that is inserted is for everybody on its path, and must be confi
 start: "2026-01-01T00:00:00Z"
 objects:
   - {kind: product, id: os, default_cohort: stable, allow_unregistered: true}
-  - {kind: cohort, id: stable, product: os}
+  - {kind: cohort, id: stable, product: os, default_policy: {stages: [{name: all}]}}
   - {kind: bundle, id: b0, product: os, version: 1.0.0}
   - {kind: bundle, id: b1, product: os, version: 2.0.0}
   - {kind: bundle, id: b2, product: os, version: 3.0.0}
@@ -15,7 +15,7 @@ steps:
   - do: {publish: r1}
   - do: {complete: r1}
   - apply: [{kind: release, id: mid, product: os, cohort: stable, bundle: b3, version: 1.5.0, previous: [r0]}]
-  - apply: [{kind: policy, release: mid, trigger: {at: "2026-02-01T00:00:00Z"}}]
+  - apply: [{kind: policy, release: mid, trigger: {at: "2026-02-01T00:00:00Z"}, stages: [{name: all}]}]
     expect_error: INVALID_OBJECT
   - do: {publish: mid}
     expect_error: INSERT_NOT_CONFIRMED

@@ -8,7 +8,7 @@ objects:
   - {kind: release, id: r0, product: os, cohort: stable, bundle: b0, version: 1.0.0, adopt: completed}
   - {kind: release, id: r1, product: os, cohort: stable, bundle: b1, version: 2.0.0}
 steps:
-  - apply: [{kind: policy, release: r1, trigger: {at: "2026-01-01T12:00:00Z"}}]
+  - apply: [{kind: policy, release: r1, trigger: {at: "2026-01-01T12:00:00Z"}, stages: [{name: all}]}]
   - do: {publish: r1}
   - expect_rollout: {release: r1, state: ACTIVE, sub_status: WAITING_TRIGGER}
   - check: {device: d1, release: r0, mode: interactive}

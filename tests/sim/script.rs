@@ -132,7 +132,12 @@ impl Script {
             allow_unregistered: true,
             ..types::Product::default()
         };
-        let cohort = types::Cohort { id: cohort(self.client), product: PRODUCT.into(), ..types::Cohort::default() };
+        let cohort = types::Cohort {
+            id: cohort(self.client),
+            product: PRODUCT.into(),
+            default_policy: Some(all_at_once()),
+            ..types::Cohort::default()
+        };
         let mut specs = vec![Spec::Product(product), Spec::Cohort(cohort)];
         specs.extend(self.release_of(0));
         specs
@@ -207,4 +212,8 @@ pub fn hosted_bundle(id: &str, data: &[u8]) -> Vec<u8> {
 fn apply(specs: Vec<Spec>) -> types::command::Op {
     let documents = specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect();
     types::command::Op::Apply(types::Apply { documents })
+}
+
+fn all_at_once() -> types::DefaultPolicy {
+    types::DefaultPolicy { stages: vec![(&tidegate_model::Stage::everybody()).into()], ..types::DefaultPolicy::default() }
 }

@@ -117,7 +117,8 @@ pub async fn create(client: &Client) -> anyhow::Result<()> {
     for channel in 0..CHANNELS {
         writeln!(
             text,
-            "---\n{{kind: cohort, id: channel-{channel}, product: grown, rules: [{{attributes: {{channel: [channel-{channel}]}}}}]}}"
+            "---\n{{kind: cohort, id: channel-{channel}, product: grown, rules: [{{attributes: {{channel: [channel-{channel}]}}}}], \
+             default_policy: {{stages: [{{name: all}}]}}}}"
         )?;
     }
     for channel in 0..CHANNELS {

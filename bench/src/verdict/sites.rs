@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::ensure;
 use tidegate_client::device::v1::{CheckRequest, InstallEvent, InstallEventKind};
 use tidegate_client::edge::v1::Sighting;
+use tidegate_machine::built_in::{self, DEFAULT_BAKE};
 use tidegate_model::{Document, ReleaseId, Spec};
-use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
 
 use crate::cost::documents;
 
@@ -126,7 +126,8 @@ pub fn site_documents(site: usize) -> anyhow::Result<Vec<Document>> {
          {{{release}, id: {old}, bundle: b1, version: 1.0.0, adopt: completed}}\n---\n\
          {{{release}, id: {new}, bundle: b2, version: 2.0.0, previous: [{old}]}}\n"
     ))?;
-    documents.push(Document { spec: Spec::Policy(built_in(DEFAULT_BAKE).of(ReleaseId::new(&new)?)), expected_version: None });
+    documents
+        .push(Document { spec: Spec::Policy(built_in::gated(DEFAULT_BAKE).of(ReleaseId::new(&new)?)), expected_version: None });
     Ok(documents)
 }
 

@@ -42,10 +42,10 @@ impl Admin {
 
     /// The plan that [`Self::deploy`] would apply, for a page that shows it with [`Self::preview`] before it is confirmed.
     pub fn plan_deploy(&self, caller: &Caller, view: &View, intent: &Intent) -> Result<Result<Plan, Refusal>> {
-        let node = self.authorize(caller, Action::WriteCatalog)?;
+        self.authorize(caller, Action::WriteCatalog)?;
         require_scope(caller, &view.catalog, intent)?;
         let health = view.fleet_error.is_none().then_some(&view.health);
-        Ok(plan(intent, &view.catalog, health, node.replica.write_version(), view.now))
+        Ok(plan(intent, &view.catalog, health, view.now))
     }
 
     async fn deploy_once(
@@ -61,9 +61,8 @@ impl Admin {
         let needs_fleet = request.dry_run || matches!(intent, Intent::Release(_));
         let health = if needs_fleet { current_evidence(node).await } else { None };
         let (has_fleet, catalog, wanted) = (health.is_some(), node.scoped.of(caller, state.catalog()), intent.clone());
-        let (version, now) = (node.replica.write_version(), node.display_time(&published));
-        let planned =
-            node.replica.blocking("release plan", move || plan(&wanted, &catalog, health.as_ref(), version, now)).await?;
+        let now = node.display_time(&published);
+        let planned = node.replica.blocking("release plan", move || plan(&wanted, &catalog, health.as_ref(), now)).await?;
         let mut plan = planned.map_err(refusal_error)?;
         if request.acknowledge {
             plan.command = plan.command.map(known_failure::acknowledged);
@@ -116,17 +115,11 @@ pub fn refusal_error(refusal: Refusal) -> RequestError {
     }
 }
 
-fn plan(
-    intent: &Intent,
-    catalog: &Catalog,
-    health: Option<&Health>,
-    cluster_version: u32,
-    now: Timestamp,
-) -> Result<Plan, Refusal> {
+fn plan(intent: &Intent, catalog: &Catalog, health: Option<&Health>, now: Timestamp) -> Result<Plan, Refusal> {
     let fleet = |product: &_, cohort: &_, selector: &_| {
         health.map(|health| fleet::count(catalog, health, product, cohort, selector)).unwrap_or_default()
     };
-    deployment::plan(intent, &Context { catalog, cluster_version, now, fleet: &fleet })
+    deployment::plan(intent, &Context { catalog, now, fleet: &fleet })
 }
 
 fn require_scope(caller: &Caller, catalog: &Catalog, intent: &Intent) -> Result<()> {

@@ -67,7 +67,18 @@ fn lacks<'c>(catalog: &'c Catalog, product: &Product, follower: &CohortId, relea
         .values()
         .map(|stored| &stored.body)
         .find(|other| other.product == release.product && other.cohort == *follower && other.linked && other.next.is_none());
-    latest.is_none_or(|latest| software(latest).is_some_and(|own| product.scheme().precedes(own, newer)))
+    let precedes = |latest: &'c Release| software(latest).is_some_and(|own| product.scheme().precedes(own, newer));
+    latest.is_none_or(|latest| precedes(latest) && !must_complete_first(catalog, latest))
+}
+
+/// True if a rollout will complete by itself, and no copy can be published before that. One that is refused would stay a draft.
+fn must_complete_first(catalog: &Catalog, latest: &Release) -> bool {
+    let policy = tidegate_model::policy_of(catalog, &latest.id);
+    let opened_at = latest.rollout.stage_opened_at.unwrap_or_default();
+    latest.rollout.state == RolloutState::Active
+        && policy.auto_complete
+        && !stages::is_unconstrained(latest, &policy, opened_at)
+        && !stages::can_continue_behind(latest, &policy, opened_at)
 }
 
 /// The version of the software: the release's own, else its bundle's.

@@ -8,9 +8,7 @@ use tidegate_model::{
     Ramp, Selector, SequentialTest, Span, Spec, Stage, Trigger, Verb,
 };
 
-use crate::support::{
-    ADVANCE, PUBLISH, Runner, SUPERSEDE, WITHDRAW, cohort_id, domains, exclusion, hold, percent, share, stage, staged,
-};
+use crate::support::{ADVANCE, PUBLISH, Runner, SUPERSEDE, WITHDRAW, domains, exclusion, hold, percent, share, stage, staged};
 
 #[derive(Clone, Debug)]
 enum Act {
@@ -138,7 +136,7 @@ proptest! {
         runner.apply(vec![
             Spec::Exclusion(exclusion("pair", &["fd0", "fd1"], ExclusionScope::Global)),
             Spec::Product(tidegate_model::Product { active_window: Span::from_secs(6_000), ..crate::support::retrying(2, 1) }),
-            Spec::Cohort(Cohort { follows: Some(cohort_id("stable")), ..crate::support::cohort("beta") }),
+            Spec::Cohort(crate::support::follower("beta", "stable")),
             Spec::Policy(Policy { trigger: Trigger::Now, ..start }),
         ]);
         runner.act("r1", PUBLISH);

@@ -4,8 +4,8 @@ use tidegate_controller::Controller;
 use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_machine::Code;
 use tidegate_model::{
-    Cohort, Command, ControllerStep, Exposure, Gate, HoldId, HoldKind, HoldScope, ObjectRef, Policy, Ramp, ReleaseSpec,
-    RolloutState, Span, Spec, Trigger, Verb,
+    Command, ControllerStep, Exposure, Gate, HoldId, HoldKind, HoldScope, ObjectRef, Policy, Ramp, ReleaseSpec, RolloutState,
+    Span, Spec, Trigger, Verb,
 };
 
 use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, after, canary, hold, retrying, stage, staged};
@@ -27,7 +27,7 @@ fn beta(number: u8, adopt: bool) -> Vec<Spec> {
 }
 
 fn following(id: &str, followed: &str) -> Spec {
-    Spec::Cohort(Cohort { follows: Some(crate::support::cohort_id(followed)), ..crate::support::cohort(id) })
+    Spec::Cohort(crate::support::follower(id, followed))
 }
 
 #[test]

@@ -8,6 +8,7 @@
 mod applied_table;
 mod apply;
 pub mod audit;
+pub mod built_in;
 pub mod changes;
 mod commands;
 mod default_policy;

@@ -64,8 +64,6 @@ named_enum! {
     pub enum WarningCode {
         /// The last stage of a policy does not select or admit everybody: `complete` will ask for a reason.
         LastStageNotEverybody = "LAST_STAGE_NOT_EVERYBODY",
-        /// A policy limits a release that is not the latest: the limit is ignored.
-        PolicyIgnored = "POLICY_IGNORED",
         /// A required release is withdrawn by one that is not required.
         BarrierSuperseded = "BARRIER_SUPERSEDED",
         /// `supersede` was asked for, and there is no constrained latest.

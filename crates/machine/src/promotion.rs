@@ -1,8 +1,11 @@
 //! The number, ID and policy of a promoted release. Planners use the same rules to predict them.
 
 use tidegate_model::{
-    Catalog, CohortId, DefaultPolicy, Gate, Policy, Release, Selector, Stage, Timestamp, Version, VersionScheme, VersionText,
+    Catalog, CohortId, DefaultPolicy, Gate, Policy, Release, Selector, Span, Stage, Timestamp, Version, VersionScheme,
+    VersionText,
 };
+
+use crate::built_in;
 
 /// One more than the greatest whole number among `versions`; `None` if there is no such number.
 pub fn next_number(versions: impl Iterator<Item = VersionText>) -> Option<VersionText> {
@@ -30,22 +33,52 @@ fn origin_policy<'c>(catalog: &'c Catalog, source: &'c Release) -> Option<&'c Po
     policies.map(|stored| &stored.body).find(|policy| first_gate(&policy.stages).is_some())
 }
 
-/// The policy that keeps the copy of a gated release gated. `None` if the source has no gate, or the `default` policy of the new
-/// cohort has its own.
+/// The policy with which a copy keeps the precautions of its source: its gates, or else its ramp. `None` if the source has neither, or
+/// the `default` policy of the new cohort takes their place.
 #[must_use]
-pub fn gated_policy(
+pub fn policy(catalog: &Catalog, release: &Release, own: &Policy, default: Option<&DefaultPolicy>) -> Option<DefaultPolicy> {
+    match (gated_source(catalog, release, own), default) {
+        (Some((_, gate)), Some(default)) => first_gate(&default.stages).is_none().then(|| with_gate(default, gate)),
+        (Some((source, gate)), None) => Some(with_canary(without_targets(source), gate.bake)),
+        (None, Some(_)) => None,
+        (None, None) => built_in::interval(&own.stages).map(built_in::time_based),
+    }
+}
+
+/// What [`policy`] was in cluster version 8.
+pub(crate) fn policy_of_version_8(
     catalog: &Catalog,
     release: &Release,
     own: &Policy,
     default: Option<&DefaultPolicy>,
 ) -> Option<DefaultPolicy> {
-    let source = if first_gate(&own.stages).is_some() { own } else { origin_policy(catalog, release)? };
-    let gate = first_gate(&source.stages)?;
+    let (source, gate) = gated_source(catalog, release, own)?;
     if default.is_some_and(|default| first_gate(&default.stages).is_some()) {
         return None;
     }
     let staged = default.filter(|default| !default.stages.first().is_some_and(admits_all_at_once));
     Some(staged.map_or_else(|| without_targets(source), |default| with_gate(default, gate)))
+}
+
+fn gated_source<'c>(catalog: &'c Catalog, release: &'c Release, own: &'c Policy) -> Option<(&'c Policy, &'c Gate)> {
+    let source = if first_gate(&own.stages).is_some() { own } else { origin_policy(catalog, release)? };
+    Some((source, first_gate(&source.stages)?))
+}
+
+/// All devices at once may suit the source's cohort, but nobody has asked for that in this one.
+fn with_canary(mut policy: DefaultPolicy, bake: Span) -> DefaultPolicy {
+    if policy.stages.first().is_some_and(admits_all_at_once) {
+        let canary = built_in::gated(if bake > Span::ZERO { bake } else { built_in::DEFAULT_BAKE }).stages.swap_remove(0);
+        policy.stages.insert(0, Stage { name: unused_name(&policy.stages, &canary.name, 1), ..canary });
+    }
+    policy
+}
+
+/// A stage name that none of `stages` has: `name` with a number from `first` on. The number 1 is left out.
+#[must_use]
+pub fn unused_name(stages: &[Stage], name: &str, first: u32) -> String {
+    let mut names = (first..).map(|number| if number == 1 { name.to_owned() } else { format!("{name}-{number}") });
+    names.find(|name| stages.iter().all(|stage| stage.name != *name)).expect("the numbers do not end")
 }
 
 /// The first gate of these stages.

@@ -36,8 +36,6 @@ pub use self::retry::done_by;
 pub struct Context<'a> {
     /// The objects of the product, and possibly others. Device records are not needed.
     pub catalog: &'a Catalog,
-    /// The cluster version under which the command will apply.
-    pub cluster_version: u32,
     /// The time.
     pub now: Timestamp,
     /// Counts the known devices of a cohort that match a selector. Few plans call it, and it may stop at [`Count::ENOUGH`].

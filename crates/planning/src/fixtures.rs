@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
+use tidegate_machine::built_in::DEFAULT_BAKE;
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, State};
 use tidegate_manifest::Source;
@@ -12,7 +13,7 @@ use tidegate_model::{
 
 use crate::RolloutView;
 use crate::release::Target;
-use crate::staging::{DEFAULT_BAKE, Staging, parse_stages};
+use crate::staging::{Staging, parse_stages};
 
 /// A release of cohort `stable` in its first stage.
 pub fn release(id: &str, state: RolloutState, next: Option<&str>) -> Release {
@@ -81,13 +82,8 @@ pub struct Cluster(State, Snapshot);
 impl Cluster {
     /// With a completed release of each version.
     pub fn with_versions(versions: &[&str]) -> Self {
-        Self::at_version(CLUSTER_VERSION_MAX, versions)
-    }
-
-    /// Likewise at a cluster version.
-    pub fn at_version(cluster_version: u32, versions: &[&str]) -> Self {
         let state = State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false });
-        let mut cluster = Self(state.at_cluster_version(cluster_version), Snapshot::empty());
+        let mut cluster = Self(state.at_cluster_version(CLUSTER_VERSION_MAX), Snapshot::empty());
         cluster.apply("[{kind: product, id: web, default_cohort: stable, allow_unregistered: true}, {kind: cohort, id: stable, product: web}]");
         for number in versions {
             let plan = crate::release::plan(&cluster.target(), number, Vec::new(), None, None).unwrap();
@@ -96,10 +92,6 @@ impl Cluster {
             cluster.transition(plan.release.as_str(), Verb::Complete);
         }
         cluster
-    }
-
-    pub fn version(&self) -> u32 {
-        self.0.settings().cluster_version
     }
 
     pub fn catalog(&self) -> &Catalog {

@@ -1,5 +1,6 @@
 //! Changes the stages of a rollout that have not opened. The others are immutable.
 
+use tidegate_machine::built_in;
 use tidegate_model::{Exposure, Gate, Invalid, Policy, Ppm, RolloutState, Span, Stage};
 
 use crate::{RolloutView, staging};
@@ -39,9 +40,7 @@ pub fn replace(view: &RolloutView<'_>, stages: &[Stage]) -> Result<Policy, &'sta
 pub fn with_shares(view: &RolloutView<'_>, shares: &[(String, Ppm)], bake: Option<Span>) -> Result<Policy, Invalid> {
     let policy = view.policy();
     let gate = policy.stages.get(opened(view)).and_then(|stage| stage.gate.clone());
-    let gate = gate
-        .map(|gate| Gate { bake: bake.unwrap_or(gate.bake), ..gate })
-        .or_else(|| staging::built_in(bake?).stages.remove(0).gate);
+    let gate = gate.map(|gate| Gate { bake: bake.unwrap_or(gate.bake), ..gate }).or_else(|| bake.map(built_in::gate));
     let stages = staging::shares(shares).into_iter().map(|stage| Stage { gate: gate.clone(), ..stage });
     let edited = replace(view, &Vec::from_iter(stages)).map_err(|rule| Invalid::new("stages", "", rule))?;
     shares.first().map_or(Ok(()), |(name, share)| require_growth(view, name, *share))?;

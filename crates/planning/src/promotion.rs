@@ -1,5 +1,6 @@
 //! Promotion by deploying the files of a version again. Unlike the copy of one release, that can reach environments and all boards.
 
+use tidegate_machine::built_in;
 use tidegate_machine::promotion::first_gate;
 use tidegate_machine::promotion_source;
 use tidegate_model::{
@@ -8,7 +9,7 @@ use tidegate_model::{
 };
 
 use crate::deployment::{NewRelease, Refusal};
-use crate::{staging, time_based};
+use crate::staging;
 
 /// The request that gives the releases of one version to `to`: a cohort, or attributes such as `env=prod`.
 pub fn deployment(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<NewRelease, Invalid> {
@@ -70,7 +71,7 @@ pub fn release_id(catalog: &Catalog, source: &Release, to: &CohortId) -> Option<
 /// Gives the request the pace and the limits with which the source's last targets got the version.
 fn keep_precautions(stages: &[Stage], wanted: &mut NewRelease) {
     let last = stages.chunk_by(|one, next| one.selector == next.selector).next_back().unwrap_or_default();
-    if let Some(interval) = time_based::interval(last) {
+    if let Some(interval) = built_in::interval(last) {
         (wanted.time_based, wanted.bake) = (true, Some(interval));
     } else if let Some(gate) = first_gate(last) {
         (wanted.bake, wanted.max_failure_share) = (Some(gate.bake).filter(|bake| *bake > Span::ZERO), gate.max_failure_share);

@@ -1,5 +1,5 @@
-//! Warns about writes that release a version without a gate or below a higher one, or that strand devices. It applies to every API, since only the command
-//! and the catalog are read.
+//! Warns about writes that skip a gate, release a version below a higher one, or strand devices. It applies to every API, since only the
+//! command and the catalog are read.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,8 @@ use tidegate_eligibility::{counts_as_required, missed_by_revert};
 use tidegate_machine::promotion::first_gate;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
-    BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, Policy, ProductId, Release,
-    ReleaseId, RolloutState, Spec, StageState, Trigger, Updater, Urgency, Verb, pacing, stage_of, version_of,
+    BundleId, BundleState, Catalog, CohortId, Command, Exposure, ObjectRef, OverrideId, Policy, Release, ReleaseId, RolloutState,
+    Spec, StageState, Trigger, Updater, Verb, pacing, stage_of, version_of,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -37,24 +37,17 @@ enum Subject {
     Widened(ReleaseId),
     Adopted(ReleaseId),
     Triggered(ReleaseId),
-    Follower(ProductId, CohortId),
     Recalled(BundleId),
     /// Its notes or install mode may have changed.
     Described(ReleaseId),
 }
 
-/// A way in which a release bypasses stages, or a revert or a recall strands devices.
+/// A way in which an operator bypasses stages, or a revert or a recall strands devices.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum Warning {
-    #[error("{0} has no gate, so failures do not stop it")]
-    NotGated(ReleaseId),
-    #[error("{0} is critical, so the devices for which it is critical skip its stages")]
-    SkipsStages(ReleaseId),
     #[error("{0} has a lower version than {1}, and keeps devices from getting that release")]
     BelowHigher(ReleaseId, ReleaseId),
-    #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
-    FollowerNotGated(ReleaseId, CohortId),
     #[error(
         "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Revert the original to a release that it has a copy of with `rollout withdraw --revert-to`, or add an override"
     )]
@@ -77,7 +70,7 @@ pub enum Warning {
     FailuresSkipped(ReleaseId, u64, u64),
     #[error("this overrides the hold of {0}: {cause}", cause = describe(*.1))]
     HoldOverridden(ReleaseId, Cause),
-    #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
+    #[error("override {0} keeps these machines on {1}, even from a higher version, until a later request names them")]
     Pinned(OverrideId, BundleId),
     #[error(
         "{0} is a required release, so devices below it get no further update in cohort {1}. If they can skip it, set `required: false` on it"
@@ -103,9 +96,6 @@ impl Publications {
                 Some(Subject::Triggered(policy.release.clone()))
             }
             Spec::Policy(policy) if gains_stages(before, policy) => Some(Subject::Widened(policy.release.clone())),
-            Spec::Cohort(cohort) if cohort.follows.is_some() => {
-                Some(Subject::Follower(cohort.product.clone(), cohort.id.clone()))
-            }
             Spec::Bundle(bundle) if bundle.state == BundleState::Recalled => Some(Subject::Recalled(bundle.id.clone())),
             _ => None, // Nothing else leads to a publication.
         };
@@ -202,10 +192,6 @@ impl Publications {
             Subject::Triggered(id) => {
                 of_release(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?)
             }
-            Subject::Follower(product, id) => {
-                let cohort = after.cohorts().get(&(product.clone(), id.clone()));
-                of_follower(after, &cohort.filter(|_| is_written(ObjectRef::Cohort(product.clone(), id.clone())))?.body)
-            }
         };
         self.0.iter().filter_map(warnings).flatten().collect()
     }
@@ -214,10 +200,7 @@ impl Publications {
 impl From<&Warning> for types::Warning {
     fn from(warning: &Warning) -> Self {
         let (code, object) = match warning.clone() {
-            Warning::NotGated(id) => ("NOT_GATED", ObjectRef::Release(id)),
-            Warning::SkipsStages(id) => ("SKIPS_STAGES", ObjectRef::Release(id)),
             Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
-            Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) | Warning::ResumedUnpaced(id) => ("PACING_ENDED", ObjectRef::Release(id)),
             Warning::LastGateSkipped(id) | Warning::GatesSkipped(id) => ("LAST_GATE_SKIPPED", ObjectRef::Release(id)),
@@ -228,7 +211,7 @@ impl From<&Warning> for types::Warning {
             Warning::StepRecalled(id, _) => ("UPGRADE_PATH_RECALLED", ObjectRef::Release(id)),
             Warning::RollbackTargetRecalled(id, _) => ("ROLLBACK_TARGET_RECALLED", ObjectRef::Release(id)),
             Warning::NotExpressible(id, ..) => ("NOT_EXPRESSIBLE", ObjectRef::Release(id)),
-            Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
+            Warning::Pinned(id, _) => ("MACHINES_PINNED", ObjectRef::Override(id)),
         };
         Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }
     }
@@ -237,10 +220,7 @@ impl From<&Warning> for types::Warning {
 /// The warnings about a release that is published, or about to be.
 fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let (id, target) = (&release.id, target(catalog, release)?);
-    let mut warnings =
-        if is_gated(catalog, release) { ungated_followers(catalog, release) } else { vec![Warning::NotGated(id.clone())] };
-    warnings.extend((release.urgency != Urgency::Normal && is_gated(catalog, release)).then(|| Warning::SkipsStages(id.clone())));
-    warnings.extend(offer_gaps(catalog, release));
+    let mut warnings = offer_gaps(catalog, release);
     let version = version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
@@ -335,35 +315,8 @@ fn lost_rollback_targets(before: &Catalog, bundle: &BundleId) -> Vec<Warning> {
     published().filter(|it| it.next.is_none()).chain(next).filter_map(lost).collect()
 }
 
-fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {
-    let followed = Target::existing(&catalog.products().get(&cohort.product)?.body, cohort.follows.clone())?;
-    graph::latest(catalog, &followed).filter(|latest| is_gated(catalog, latest)).map(|latest| ungated_followers(catalog, latest))
-}
-
-/// Whether gates limit who is offered the release.
-pub(crate) fn is_gated(catalog: &Catalog, release: &Release) -> bool {
-    tidegate_model::continuous::has_stages(catalog, release)
-        && !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
-        && has_gate(catalog, release)
-}
-
 fn has_gate(catalog: &Catalog, release: &Release) -> bool {
     catalog.policies().get(&release.id).is_some_and(|policy| first_gate(&policy.body.stages).is_some())
-}
-
-/// The direct and indirect followers whose copy would have no gate. The state machine allows no cycles.
-fn ungated_followers(catalog: &Catalog, release: &Release) -> Vec<Warning> {
-    let (mut warnings, mut followed) = (Vec::new(), vec![&release.cohort]);
-    while let Some(id) = followed.pop() {
-        let cohorts = catalog.cohorts().values().map(|stored| &stored.body);
-        for cohort in cohorts.filter(|cohort| cohort.product == release.product && cohort.follows.as_ref() == Some(id)) {
-            followed.push(&cohort.id);
-            if cohort.default_policy.as_ref().is_none_or(|policy| first_gate(&policy.stages).is_none()) {
-                warnings.push(Warning::FollowerNotGated(release.id.clone(), cohort.id.clone()));
-            }
-        }
-    }
-    warnings
 }
 
 fn target(catalog: &Catalog, release: &Release) -> Option<Target> {

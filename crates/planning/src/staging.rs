@@ -1,38 +1,15 @@
-//! The built-in rollout policy, and the policies that flags derive from it. Start with [`built_in`] and [`Staging`].
+//! The policies that flags derive from the built-in one. Start with [`Staging`].
 
+use tidegate_machine::built_in::{self, STOP_FACTOR, TOLERATE_PPM};
 use tidegate_model::pairs::{self, Pair};
-use tidegate_model::{
-    Basis, DefaultPolicy, Exposure, Gate, Invalid, OnGateFail, Ppm, Proven, Selector, SequentialTest, Span, Stage,
-};
+use tidegate_model::{Basis, DefaultPolicy, Exposure, Gate, Invalid, Ppm, Selector, SequentialTest, Span, Stage};
 
-/// The bake period of the built-in policy, unless the operator sets one.
-pub const DEFAULT_BAKE: Span = Span::from_secs(15 * 60);
-/// The usual sample for a fixed failure limit.
-pub const FIXED_SAMPLE: u32 = 20;
-
-const TOLERATE_PPM: u32 = 10_000;
-const STOP_FACTOR: u32 = 10;
+/// The largest derived sample for a fixed failure limit.
+const SAMPLE_MAX: u64 = 20;
 /// A derived sample is at most the stage's known devices divided by this, because some of them never return.
 const SAMPLE_DIVISOR: u64 = 5;
-/// Stages and failure limit for clusters without adaptive gates.
-const FIXED_STAGES: [(&str, u32); 3] = [("canary", 10_000), ("pilot", 100_000), ("broad", 1_000_000)];
-const FIXED_LIMIT_PPM: u32 = 50_000;
 
-/// The built-in policy: a roster that grows with the number of healthy devices. Its second stage paces the devices that come late.
-pub fn built_in(bake: Span) -> DefaultPolicy {
-    let gate = adaptive_gate(bake);
-    let stage = |name: &str, exposure| Stage { name: name.to_owned(), exposure, gate: Some(gate.clone()), ..Stage::everybody() };
-    let roster = Exposure::Proven(Proven { first: 10, factor: 3, soak: bake });
-    template(vec![stage("canary", roster.clone()), stage("everybody", roster)], true)
-}
-
-/// Removes from built-in stages what a cluster below version 8 does not support.
-pub fn downgrade(stages: &mut [Stage]) {
-    stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| (gate.learn, gate.continuous) = (false, false));
-    unpace_last_stage(stages);
-}
-
-/// Opens the last of the built-in stages to all devices, for a policy or cluster in which `advance` would not.
+/// Opens the last of the built-in stages to all devices, for a policy in which `advance` would not.
 fn unpace_last_stage(stages: &mut [Stage]) {
     if let [.., Stage { exposure: exposure @ Exposure::Proven(_), .. }] = stages {
         *exposure = Exposure::All;
@@ -63,9 +40,9 @@ impl Staging {
             manual: self.is_manual,
             max_failure_share: self.max_failure_share,
             sequential_test: Some(sequential_test(self.max_failure_share)),
-            ..adaptive_gate(self.bake)
+            ..built_in::gate(self.bake)
         };
-        let mut stages = self.stages.as_deref().map_or_else(|| built_in(self.bake).stages, shares);
+        let mut stages = self.stages.as_deref().map_or_else(|| built_in::gated(self.bake).stages, shares);
         if self.is_manual {
             unpace_last_stage(&mut stages);
         }
@@ -83,28 +60,12 @@ impl Staging {
             stage.selector = self.selector.clone();
             stage.gate = Some(Gate { min_sample, ..gate.clone() });
         }
-        template(stages, !self.is_manual)
+        DefaultPolicy { auto_complete: !self.is_manual, ..built_in::with_stages(stages) }
     }
 
     /// Whether the sample of the fixed limit depends on the size of the fleet.
     pub fn derives_sample(&self) -> bool {
         self.max_failure_share.is_some() && self.min_sample.is_none()
-    }
-
-    /// The policy for a cluster without adaptive gates: percentage stages with a fixed limit, or without a gate if they are manual.
-    pub fn fixed(&self, default_sample: u32) -> DefaultPolicy {
-        let gate = (!self.is_manual).then(|| Gate {
-            bake: self.bake,
-            min_sample: self.min_sample.unwrap_or(default_sample),
-            max_failure_share: Some(self.max_failure_share.unwrap_or(ppm(FIXED_LIMIT_PPM))),
-            ..Gate::default()
-        });
-        let defaults = FIXED_STAGES.map(|(name, share)| (name.to_owned(), ppm(share)));
-        let stages = shares(self.stages.as_deref().unwrap_or(&defaults)).into_iter();
-        template(
-            stages.map(|stage| Stage { selector: self.selector.clone(), gate: gate.clone(), ..stage }).collect(),
-            !self.is_manual,
-        )
     }
 }
 
@@ -145,8 +106,8 @@ pub(crate) fn narrow_stage(stage: &Stage, selector: &Selector) -> Result<Stage, 
 }
 
 /// 5% of the fleet, between 1 and 20. A fixed sample would stall the rollouts of small fleets.
-pub fn default_min_sample(known_devices: u64) -> u32 {
-    (known_devices / 20).clamp(1, u64::from(FIXED_SAMPLE)) as u32
+fn default_min_sample(known_devices: u64) -> u32 {
+    (known_devices / 20).clamp(1, SAMPLE_MAX) as u32
 }
 
 /// Parses `canary=1,pilot=10,broad=100`. Shares must increase; an unnamed stage is named after its share.
@@ -201,17 +162,6 @@ pub fn parse_selector(texts: &[String]) -> Result<Selector, Invalid> {
     Ok(selector)
 }
 
-/// A policy of these stages that pauses when a gate fails.
-pub fn template(stages: Vec<Stage>, auto_complete: bool) -> DefaultPolicy {
-    DefaultPolicy {
-        stages,
-        on_gate_fail: OnGateFail::Pause,
-        auto_complete,
-        interactive_bypasses_phase: false,
-        critical_ignores_domains: false,
-    }
-}
-
 /// Percentage stages without gates.
 pub(crate) fn shares(stages: &[(String, Ppm)]) -> Vec<Stage> {
     let stage = |(name, share)| {
@@ -219,11 +169,6 @@ pub(crate) fn shares(stages: &[(String, Ppm)]) -> Vec<Stage> {
         Stage { name, exposure, ..Stage::everybody() }
     };
     stages.iter().cloned().map(stage).collect()
-}
-
-fn adaptive_gate(bake: Span) -> Gate {
-    let (sequential_test, deadline) = (Some(sequential_test(None)), Some(bake));
-    Gate { bake, adaptive: true, learn: true, continuous: true, sequential_test, deadline, ..Gate::default() }
 }
 
 /// Tolerates at least the operator's limit, so that the test does not stop what the limit allows. Both rates must be below 100%.

@@ -4,6 +4,7 @@
 //! only if each has a cohort.
 
 use tidegate_machine::copy_name;
+use tidegate_machine::promotion::unused_name;
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
     Artifact, Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, Feature, HoldScope, Invalid, Policy, Ppm, Product,
@@ -222,10 +223,4 @@ pub fn widen(policy: &Policy, wanted: &DefaultPolicy) -> Policy {
         widened.stages.push(Stage { name, exposure, ..stage.clone() });
     }
     widened
-}
-
-/// A stage name that none of `stages` has: `name` with a number from `first` on. The number 1 is left out.
-pub(crate) fn unused_name(stages: &[Stage], name: &str, first: u32) -> String {
-    let mut names = (first..).map(|number| if number == 1 { name.to_owned() } else { format!("{name}-{number}") });
-    names.find(|name| stages.iter().all(|stage| stage.name != *name)).expect("the numbers do not end")
 }

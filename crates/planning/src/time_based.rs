@@ -3,32 +3,22 @@
 use std::collections::BTreeSet;
 
 use tidegate_controller::requires_devices;
+use tidegate_machine::built_in::{self, GROUPS};
 use tidegate_model::{DefaultPolicy, Exposure, Invalid, Policy, Protocol, Ramp, RolloutState, Selector, Span, Stage, Timestamp};
 
 use crate::RolloutView;
-use crate::staging::template;
-
-/// The only ramp that a Sparkle feed can express has seven groups, whole seconds apart.
-const GROUPS: u32 = 7;
 
 /// A ramp that admits another seventh of the devices every `interval`, and then completes.
 ///
 /// # Errors
-/// The interval is not in whole seconds.
+/// The interval is not in whole seconds, which a Sparkle feed cannot express.
 pub fn policy(interval: Span, selector: Selector) -> Result<DefaultPolicy, Invalid> {
     if !interval.as_millis().is_multiple_of(1_000) {
         return Err(Invalid::new("interval", interval.to_string(), "must be whole seconds for a time-based rollout"));
     }
-    let exposure = Exposure::Ramp(Ramp::Groups { groups: GROUPS, interval });
-    Ok(template(vec![Stage { name: "ramp".to_owned(), selector, exposure, domains: None, gate: None }], true))
-}
-
-/// The interval of these stages, if they end with such a ramp.
-pub fn interval(stages: &[Stage]) -> Option<Span> {
-    let Stage { exposure: Exposure::Ramp(Ramp::Groups { groups: GROUPS, interval }), gate: None, .. } = stages.last()? else {
-        return None;
-    };
-    Some(*interval)
+    let mut policy = built_in::time_based(interval);
+    policy.stages[0].selector = selector;
+    Ok(policy)
 }
 
 /// The rollout's policy, with `ramp` in place of the stages that have not opened. The current stage stays, because it is immutable
@@ -96,9 +86,10 @@ fn needs_evidence(stage: &Stage) -> bool {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_machine::built_in::DEFAULT_BAKE;
+
     use super::*;
     use crate::fixtures::{self, release, view};
-    use crate::staging::{DEFAULT_BAKE, built_in};
 
     #[test]
     fn a_feed_omits_a_release_until_its_stage_is_for_all_or_phased() {
@@ -111,7 +102,7 @@ mod tests {
     #[test]
     fn only_stages_that_count_devices_need_evidence() {
         let gaps = |protocols: &[Protocol], stages: &[Stage]| evidence_gaps(&protocols.iter().copied().collect(), stages).len();
-        let gated = built_in(DEFAULT_BAKE).stages;
+        let gated = built_in::gated(DEFAULT_BAKE).stages;
         assert_eq!(gaps(&[Protocol::Ddi, Protocol::Omaha, Protocol::Cincinnati], &gated), 0);
         assert_eq!(gaps(&[Protocol::Ddi, Protocol::Sparkle, Protocol::Electron], &gated), 2);
         let ungated = fixtures::policy("{name: a, gate: {bake: 1h}}, {name: b, gate: {max_failures: 1, bake: 1h, manual: true}}");

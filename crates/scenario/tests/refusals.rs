@@ -131,8 +131,8 @@ fn writes_are_carried_out_or_refused_as_expected() {
     passes("  - do: {withdraw: r9, revert_percent: 200}\n    expect_error: NOT_FOUND\n");
     fails("  - do: {delete: {kind: release, id: r0}}\n", "RELEASE_LINKED");
     passes("  - do: {delete: {kind: release, id: r9}}\n    expect_error: NOT_FOUND\n");
-    fails("  - apply: [{kind: policy, release: r9}]\n", "INVALID_OBJECT");
-    fails("  - apply: [{kind: policy, release: r1}]\n    expect_error: INVALID_OBJECT\n", "IMMUTABLE");
+    fails("  - apply: [{kind: policy, release: r9, stages: [{name: all}]}]\n", "INVALID_OBJECT");
+    fails("  - apply: [{kind: policy, release: r1, stages: [{name: all}]}]\n    expect_error: INVALID_OBJECT\n", "IMMUTABLE");
     passes(
         "  - apply: [{kind: hold, id: h, product: os, hold: repair, scope: {device: \"\"}}]\n    expect_error: INVALID_OBJECT\n",
     );

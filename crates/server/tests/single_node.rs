@@ -162,7 +162,7 @@ async fn rejections_explain_their_cause() {
     let documents = release(1).into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) });
     let dry = admin::ApplyRequest { documents: documents.collect(), dry_run: true, ..Default::default() };
     let result = clients.objects().apply(dry).await.unwrap().into_inner();
-    assert!(result.dry_run && result.objects.len() == 2);
+    assert!(result.dry_run && result.objects.len() == 3);
     assert_eq!(clients.status().await.config_version, before);
 
     // It rejects an oversized command like the real write.

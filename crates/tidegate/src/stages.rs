@@ -23,6 +23,9 @@ pub fn render(status: &RolloutStatus) -> Vec<String> {
     let is_withdrawn = rollout.state == RolloutState::RolledBack;
     let width = progress.stages.iter().map(|stage| stage.name.chars().count()).max().unwrap_or_default();
     let policy = status.policy.as_ref().and_then(Policy::of);
+    if policy.is_none() && rollout.state == RolloutState::Draft {
+        return vec!["it has no policy, and gets default stages when it is published".to_owned()];
+    }
     let mut out = Vec::new();
     for (number, stage) in progress.stages.iter().enumerate() {
         let order = number.cmp(&current);

@@ -28,7 +28,7 @@ async fn responds(cluster: &Cluster, address: &str, file: &str, text: &str) {
 /// With the credentials of `d1` and `d2` in files of those names, and one for `d1` with a wrong signature in `forged`.
 async fn start_with_credentials() -> Cluster {
     let cluster = start().await;
-    cluster.apply(&updaters::release("app", "r2", "2.0.0", "")).await;
+    cluster.apply(&(updaters::release("app", "r2", "2.0.0", "") + "{kind: policy, release: r2, stages: [{name: all}]}")).await;
     let setup = "
         $ tidegate rollout publish r2 --yes && tidegate credential add-issuer factory.key --generate --product app
         ...

@@ -191,7 +191,7 @@ impl Suite {
     async fn create_with(&self, rule: &str, fields: &str, edit: impl Fn(String) -> String) -> Case {
         let product = format!("{rule}-{}", if self.has_predecessor { "later" } else { "first" });
         let release = format!("{product}-2");
-        let mut manifest = updaters::product(&product);
+        let mut manifest = updaters::unstaged_product(&product);
         if self.has_predecessor {
             manifest += &updaters::release(&product, &format!("{product}-1"), OLD, "adopt: completed");
         }

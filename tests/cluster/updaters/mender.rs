@@ -20,7 +20,7 @@ async fn start() -> Cluster {
     };
     let files = [file("full", "any;board=pi"), file("delta", "any;board=pi;from=1.0.0")].join(", ");
     let release = "{kind: release, id: r2, product: os, cohort: os, bundle: b2, version: 2.0.0, version_requirement: <2.0.0}";
-    let product = updaters::product("os").replace("protocols:", "retry: {limit: 3, backoff: 1s}, protocols:");
+    let product = updaters::unstaged_product("os").replace("protocols:", "retry: {limit: 3, backoff: 1s}, protocols:");
     cluster
         .apply(&format!("{product}{{kind: bundle, id: b2, product: os, version: 2.0.0, artifacts: [{files}]}}\n---\n{release}"))
         .await;

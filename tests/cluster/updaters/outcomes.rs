@@ -23,7 +23,7 @@ async fn report_version(cluster: &Cluster, version: &str) {
 async fn start() -> Cluster {
     let cluster = Cluster::start(1).await;
     let releases = [("r2", "2.0.0"), ("r3", "3.0.0")].map(|(id, version)| updaters::release("pump", id, version, ""));
-    cluster.apply(&(updaters::product("pump") + &releases.concat())).await;
+    cluster.apply(&(updaters::unstaged_product("pump") + &releases.concat())).await;
     run(&cluster, "rollout publish r2 --yes").await;
     report_version(&cluster, "1.0.0").await;
     cluster
@@ -103,7 +103,8 @@ async fn a_paused_flag_is_off_and_browsers_may_ask() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_version_means_the_release_of_the_own_cohort_however_it_is_spelled() {
     let cluster = start().await;
-    let beta = "{kind: cohort, id: beta, product: pump}\n---\n{kind: release, id: b2, product: pump, cohort: beta, bundle: r2}";
+    let beta = "{kind: cohort, id: beta, product: pump, default_policy: {stages: [{name: all}]}}\n\
+        ---\n{kind: release, id: b2, product: pump, cohort: beta, bundle: r2}";
     cluster.apply(beta).await;
     run(&cluster, "rollout publish b2 --yes").await;
     for (cohort, version, release) in [("pump", "2.0.0.0", "r2"), ("beta", "v2.0.0", "b2")] {
@@ -138,7 +139,8 @@ async fn devices_without_a_fitting_file_take_no_slot() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_omaha_success_belongs_to_the_release_of_the_own_cohort() {
     let cluster = start().await;
-    let beta = "{kind: cohort, id: beta, product: pump}\n---\n{kind: release, id: b2, product: pump, cohort: beta, bundle: r2}";
+    let beta = "{kind: cohort, id: beta, product: pump, default_policy: {stages: [{name: all}]}}\n\
+        ---\n{kind: release, id: b2, product: pump, cohort: beta, bundle: r2}";
     cluster.apply(&format!("{beta}\n---\n{{kind: device, id: m1, product: pump, cohort: beta}}")).await;
     run(&cluster, "rollout publish b2 --yes").await;
     let success = r#"<event eventtype="3" eventresult="2" previousversion="1.0.0"/>"#;

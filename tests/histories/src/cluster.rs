@@ -26,6 +26,7 @@ const STALENESS_MAX: Duration = Duration::from_secs(5);
 const SIGHTING_REFRESH: Span = Span::from_secs(6 * 60 * 60);
 const ROUNDS_MAX: usize = 200;
 
+#[derive(Clone)]
 pub struct Cluster {
     pub state: State,
     pub health: Health,

@@ -38,6 +38,8 @@ pub enum Fault {
     StatusIgnoresDisable,
     /// The preview counts only registered devices
     PreviewOmitsUnregistered,
+    /// The state machine offers a release without a policy to all devices
+    NoPolicyMeansEverybody,
 }
 
 impl Fault {

@@ -16,6 +16,8 @@ const STACKED_FIRST: usize = 2;
 pub enum Property {
     /// Exposure never outgrows the proven devices, unless an operator bypassed the gate.
     Pacing,
+    /// No way of publishing exposes more than the canaries, unless the operator asks for that.
+    Staging,
     /// A release that has broken most of its devices is offered to no further one, also after completion or a skipped gate.
     LateFailures,
     /// After an acknowledged stop or freeze, no device in its scope is offered the release.

@@ -62,10 +62,7 @@ impl Cluster {
             let matches = |device: &&KnownDevice| device.cohort.as_ref() == Some(cohort) && selector.matches(*device);
             Count { devices: self.known_devices(catalog).iter().filter(matches).count() as u64, is_complete: true }
         };
-        deployment::plan(
-            intent,
-            &Context { catalog, cluster_version: self.state.settings().cluster_version, now: self.now, fleet: &fleet },
-        )
+        deployment::plan(intent, &Context { catalog, now: self.now, fleet: &fleet })
     }
 
     /// How many devices can take the release now, according to a dry run; `None` if that is rejected.

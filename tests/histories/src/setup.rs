@@ -1,11 +1,11 @@
 //! The configuration with which a history starts.
 
+use tidegate_machine::built_in;
 use tidegate_manifest::Source;
 use tidegate_model::{
     Artifact, Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, PrometheusQuery, Role, Span, Spec,
     Threshold, TokenGrant, TokenTerms, TrustChange,
 };
-use tidegate_planning::staging::built_in;
 
 use crate::cluster::{Cluster, principal, product};
 use crate::history::{BAKE_TICKS, Feature, History, Ring, TICK_SECS};
@@ -76,13 +76,13 @@ pub fn repository(history: &History) -> Vec<Document> {
         if let Spec::Cohort(cohort) = &mut document.spec
             && cohort.follows.is_some()
         {
-            cohort.default_policy = Some(built_in(BAKE));
+            cohort.default_policy = Some(built_in::gated(BAKE));
         } else if let Spec::Cohort(cohort) = &mut document.spec
             && cohort.id.as_str() == Ring::Stable.name()
             && history.has(Feature::Queries)
         {
             let query = PrometheusQuery::new("prod", "{{version}}").within(None, Threshold::parse("0.5").ok());
-            let stages = cohort.default_policy.insert(built_in(BAKE)).stages.iter_mut();
+            let stages = cohort.default_policy.insert(built_in::gated(BAKE)).stages.iter_mut();
             stages.flat_map(|stage| &mut stage.gate).for_each(|gate| gate.prometheus = Some(query.clone()));
         }
     }

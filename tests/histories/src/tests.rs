@@ -2,7 +2,9 @@
 
 use crate::Sweep;
 use crate::fault::Fault;
+use crate::history::History;
 use crate::oracle::Property;
+use crate::publishing::Way;
 
 const HISTORIES: u64 = 1_000;
 
@@ -29,6 +31,9 @@ fn sweep_half(first: u64) {
     {
         assert!(coverage.operations.contains_key(refusal), "no history has to {refusal}");
     }
+    for way in Way::ALL {
+        assert!(coverage.operations.contains_key(way.name()), "no history offers anything by {way:?}");
+    }
 }
 
 /// In order: a reverted device that moves to another cohort, a window that opens on a settled stage, and a widening to all devices
@@ -48,6 +53,18 @@ fn rare_histories_with_rollbacks_violate_no_property() {
     for seed in [18_081, 21_187, 94_301, 68_045] {
         let (_, verdict) = crate::world::play(&crate::generate::without_queries(seed), None);
         assert!(verdict.is_ok(), "seed {seed}: {verdict:?}");
+    }
+}
+
+/// The planners of `deploy` and of a request for machines write the policy themselves, so the fault does not reach them.
+#[test]
+fn each_way_of_publishing_reaches_canaries_and_shows_the_fault_of_the_state_machine() {
+    for (seed, way) in (0..).zip(Way::ALL) {
+        let history = History { seed, features: Default::default(), devices: 30, steps: Vec::new() };
+        let (record, verdict) = crate::world::play(&history, None);
+        assert!(verdict.is_ok() && record.operations.contains(way.name()), "{way:?}: {verdict:?}");
+        let violated = crate::world::play(&history, Some(Fault::NoPolicyMeansEverybody)).1.err().map(|it| it.property);
+        assert_eq!(violated, (!matches!(way, Way::Deploy | Way::Machines)).then_some(Property::Staging), "{way:?}");
     }
 }
 
@@ -132,6 +149,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (245, Fault::GateEndsAtCompletion, Property::LateFailures),
         (12, Fault::StatusIgnoresDisable, Property::Agreement),
         (1, Fault::PreviewOmitsUnregistered, Property::Agreement),
+        (1, Fault::NoPolicyMeansEverybody, Property::Staging),
     ] {
         let (_, failures) = Sweep { histories: HISTORIES + 1 - first, first, failures: 1, fault: Some(fault) }.run();
         let found = failures.first().unwrap_or_else(|| panic!("{fault:?} goes unnoticed"));

@@ -14,6 +14,7 @@ use crate::device::{self, Device, Life, Offer, Response, Version};
 use crate::fault::Fault;
 use crate::history::{BAKE_TICKS, History, Quality, Ring, Step, Tick};
 use crate::oracle::{Oracle, Property, Verdict};
+use crate::publishing::Way;
 use crate::setup;
 
 /// After the last step, a bad release has at least this long to spread.
@@ -90,7 +91,12 @@ impl World<'_> {
         if let deleted @ 1.. = self.cluster.probe_pruning(&self.fleet)? {
             self.done("prune", &format!("{deleted} releases of a copy"));
         }
-        self.judge_progress()
+        self.judge_progress()?;
+        let way = Way::ALL[(self.history.seed % Way::ALL.len() as u64) as usize];
+        if let offered @ 1.. = way.judge(self.cluster.clone(), &self.fleet)? {
+            self.done(way.name(), &format!("to {offered} devices of a copy"));
+        }
+        Ok(())
     }
 
     fn step(&mut self, step: Step) -> Verdict {

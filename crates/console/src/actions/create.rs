@@ -3,7 +3,7 @@
 use tidegate_model::{Artifact, CohortId, MaxUnavailable, MetricLimit, ObjectRef, ProductId, Updater};
 use tidegate_planning::Size;
 use tidegate_planning::deployment::{NewRelease, Notice};
-use tidegate_planning::staging::{DEFAULT_BAKE, parse_selector};
+use tidegate_planning::staging::parse_selector;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
 
@@ -84,7 +84,7 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         return Err(RequestError::field("version", version, format!("already exists as release {}", plan.release)));
     }
     let inherits = plan.notices.iter().any(|notice| matches!(notice, Notice::DefaultPolicyUsed { .. }));
-    let bake = wanted.bake.or((!inherits).then_some(DEFAULT_BAKE)).map(|bake| bake.to_string()).unwrap_or_default();
+    let bake = wanted.bake.map(|bake| bake.to_string()).unwrap_or_default();
     if inherits && !bake.is_empty() {
         return Err(RequestError::field("bake", bake, "needs stages too, because they replace the cohort's default policy"));
     }

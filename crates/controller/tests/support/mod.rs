@@ -64,8 +64,15 @@ pub fn retrying(limit: u32, hours: u64) -> Product {
     Product { retry: Some(Retry { limit, backoff: Span::from_secs(hours * HOUR) }), ..product() }
 }
 
+/// A cohort that offers a release without a policy to all devices at once.
 pub fn cohort(id: &str) -> Cohort {
-    Cohort::new(cohort_id(id), os())
+    Cohort { default_policy: Some(Policy::implicit(release_id("any")).into()), ..Cohort::new(cohort_id(id), os()) }
+}
+
+/// The same for a follower, whose copies also complete at once.
+pub fn follower(id: &str, followed: &str) -> Cohort {
+    let default_policy = Some(tidegate_machine::built_in::with_stages(vec![Stage::everybody()]));
+    Cohort { follows: Some(cohort_id(followed)), default_policy, ..cohort(id) }
 }
 
 pub fn bundle(id: &str) -> Bundle {

@@ -3,8 +3,10 @@
 //! A noun applies a document (`product os`, `release r1 bundle=b1 previous=r0`), a verb moves a rollout (`pause r1`).
 //! Between `begin` and `apply` or `batch` they are collected into one entry. Any write takes `expect=VERSION`,
 //! `id=REQUEST` and `reason=TEXT`; a prefix names the caller (`alice: pause r1`). `at SECONDS` sets the clock of the next
-//! entries. `steer STEP RELEASE` is a step of the controller, on the present version. `graph`, `show`, `get`, `state`,
-//! `changes` and `tokens` look. `UPDATE_GOLDENFILES=1 cargo test` writes the answers; read them before committing.
+//! entries. `steer STEP RELEASE` is a step of the controller, on the present version. `graph`, `show`, `stages`, `get`, `state`,
+//! `changes` and `tokens` look. A script runs at the current cluster version, unless it begins with `version NUMBER`, as those in
+//! `replay` do for the rules of earlier logs.
+//! `UPDATE_GOLDENFILES=1 cargo test` writes the answers; read them before committing.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod nouns;
@@ -16,6 +18,7 @@ use std::error::Error;
 use goldenscript::{Argument, Context, Runner};
 use tidegate_model::{Command, ControllerStep, Document, Entry, Principal, RequestId, Seed, Timestamp};
 
+use crate::settings::CLUSTER_VERSION_MAX;
 use crate::{Genesis, State, apply, skip};
 
 /// The clock of scripts starts here.
@@ -33,7 +36,13 @@ impl Script {
     fn new() -> Self {
         let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: false };
         let now = Timestamp::from_secs(START);
-        Self { state: State::new(genesis), now, auth_epoch: None, collected: None, entries: 0 }
+        Self {
+            state: State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX),
+            now,
+            auth_epoch: None,
+            collected: None,
+            entries: 0,
+        }
     }
 
     /// Collects the command, or applies it.
@@ -82,6 +91,7 @@ impl Script {
             "graph" => print::graph(&self.state),
             "show" => print::rollout(&self.state, args.word(0)),
             "get" => print::object(&self.state, args.word(0), args.word(1)),
+            "stages" => print::stages(&self.state, args.word(0)),
             "state" => print::state(&self.state),
             "changes" => print::changes(&self.state, args.word(0).parse().unwrap()),
             "tokens" => print::tokens(&self.state),
@@ -95,6 +105,7 @@ impl Script {
         }
         match name {
             "at" => self.now = Timestamp::from_secs(START + args.word(0).parse::<i64>()?),
+            "version" => self.state = self.state.clone().at_cluster_version(args.word(0).parse()?),
             "login" => self.auth_epoch = Some(args.word(0).parse()?),
             "skip" => {
                 let index = self.state.applied_index() + 1;
@@ -182,4 +193,4 @@ macro_rules! areas {
     )*};
 }
 
-areas! { lifecycle steering graph cas apply_documents requests auth promote }
+areas! { lifecycle steering graph cas apply_documents requests auth promote staging replay }

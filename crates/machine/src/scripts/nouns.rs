@@ -3,12 +3,13 @@
 use tidegate_model::{
     AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Device, DeviceKey, DeviceState,
     DomainOrder, Domains, Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec,
-    OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Proven, Ramp, RampStep,
-    ReleaseId, ReleaseSpec, Salt, Selector, SequentialTest, Signature, Span, Spec, Stage, Timestamp, Trigger, VersionScheme,
-    VersionText, memory_id,
+    OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Protocol, Proven, Ramp,
+    RampStep, ReleaseId, ReleaseSpec, Salt, Selector, SequentialTest, Signature, Span, Spec, Stage, Timestamp, Trigger,
+    VersionScheme, VersionText, memory_id,
 };
 
 use super::{Args, START};
+use crate::built_in;
 
 /// The wanted object that a noun describes; `None` for other words.
 pub(super) fn spec(noun: &str, args: &Args) -> Option<Spec> {
@@ -21,7 +22,7 @@ pub(super) fn spec(noun: &str, args: &Args) -> Option<Spec> {
             entry_release: args.get("entry").map(release_id),
             follows: args.get("follows").map(|id| CohortId::new(id).unwrap()),
             fixed_salt: args.get("salt").map(|hex| Salt::from_hex(hex).unwrap()),
-            default_policy: None,
+            default_policy: args.get("default").map(|text| built_in::with_stages(vec![stage("all", text)])),
         }),
         "bundle" => Spec::Bundle(bundle(args)),
         "release" => Spec::Release(Box::new(release(args))),
@@ -92,6 +93,7 @@ fn product(args: &Args) -> Product {
         default_cohort: args.get("default").map(|id| CohortId::new(id).unwrap()),
         required_attestations: args.list("attest").map(attestation).collect(),
         trusted_keys: args.list("keys").map(str::to_owned).collect(),
+        protocols: args.list("protocols").map(|name| Protocol::parse(name).unwrap()).collect(),
         ..Product::new(ProductId::new(args.word(0)).unwrap())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use tidegate_model::{Catalog, CatalogChange, Exposure, Outcomes, Rollout, Timestamp};
+use tidegate_model::{Catalog, CatalogChange, Exposure, Outcomes, Rollout, Stage, Timestamp};
 
 use super::START;
 use super::nouns::release_id;
@@ -158,6 +158,16 @@ fn cells_and_roster(rollout: &Rollout) -> String {
         write!(out, " flag {flag}").unwrap();
     }
     out
+}
+
+/// The stages of a release's own policy.
+pub(super) fn stages(state: &State, id: &str) -> String {
+    let Some(policy) = state.catalog().policies().get(&release_id(id)) else { return "no policy\n".to_owned() };
+    let line = |stage: &Stage| {
+        let gate = stage.gate.as_ref().map_or(String::new(), |gate| format!(", gate with bake {}", gate.bake));
+        format!("{}: {}{gate}\n", stage.name, exposure(&stage.exposure))
+    };
+    policy.body.stages.iter().map(line).collect()
 }
 
 pub(super) fn object(state: &State, kind: &str, id: &str) -> String {

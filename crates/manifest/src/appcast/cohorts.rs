@@ -297,7 +297,9 @@ impl<'f> StreamBuilder<'f> {
             item.date.zip(item.interval).map(|(origin, interval)| Rollout::Throttled { origin, ramp: ramp(interval) });
         let text = item.version.clone();
         let mut entry = Entry { text, version, barrier: None, dead_end: None, rollout: throttled, details: Some(details) };
-        if entry.is_full_at(self.now) {
+        if entry.rollout.is_none() {
+            entry.rollout = Some(Rollout::Unstated);
+        } else if entry.is_full_at(self.now) {
             entry.rollout = Some(Rollout::Full);
         }
         entry

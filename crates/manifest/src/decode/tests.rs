@@ -45,6 +45,17 @@ fn an_exposure_may_be_a_percentage() {
 }
 
 #[test]
+fn a_policy_without_stages_does_not_mean_all_devices_at_once() {
+    for (text, field) in [
+        ("{kind: policy, release: r, trigger: now}", "stages"),
+        ("{kind: policy, release: r, stages: }", "stages"),
+        ("{kind: cohort, id: c, product: p, default_policy: {auto_complete: true}}", "default_policy.stages"),
+    ] {
+        assert_eq!(Vec::from_iter(read(text).expect_err(text).iter().map(|error| &error.field)), [field]);
+    }
+}
+
+#[test]
 fn a_wrong_value_is_rejected_with_the_short_and_the_long_form() {
     let check = |field: &str, values: &[&str], forms: [&str; 2]| {
         for value in values {
@@ -55,7 +66,11 @@ fn a_wrong_value_is_rejected_with_the_short_and_the_long_form() {
     let stage = "kind: policy\nrelease: r\nstages:\n- name: a\n  exposure";
     check(stage, &["10", "'10'", "0.1", "10,5%", "110%", "-1%", "0.00001%", "10%%", "half", "[10%]"], ["10%", "{percent: 10}"]);
     check(stage, &["{}"], ["10%", "count"]);
-    check("kind: policy\nrelease: r\ntrigger", &["2026-01-01T00:00:00Z", "r1", "[now]", "{}"], ["now", "after"]);
+    check(
+        "kind: policy\nrelease: r\nstages: [{name: all}]\ntrigger",
+        &["2026-01-01T00:00:00Z", "r1", "[now]", "{}"],
+        ["now", "after"],
+    );
     let release = "kind: release\nid: r\nproduct: p\ncohort: c\nbundle: b\n";
     check(&format!("{release}urgency"), &["urgent", "critical_below", "[critical]", "{}"], ["normal", "critical_below"]);
     check(&format!("{release}install_mode"), &["manual", "[ask]"], ["auto,", "{ask: {auto_from"]);
@@ -378,8 +393,7 @@ fn a_guard_without_a_value_is_refused() {
         (stage("gate: "), "stages[0].gate"),
         (stage("gate: {bake: }"), "stages[0].gate.bake"),
         (stage("gate: {max_failure_percent: }"), "stages[0].gate.max_failure_percent"),
-        ("{kind: policy, release: r, stages: }".to_owned(), "stages"),
-        ("{kind: policy, release: r, trigger: }".to_owned(), "trigger"),
+        ("{kind: policy, release: r, stages: [{name: all}], trigger: }".to_owned(), "trigger"),
         (release("requirement: "), "requirement"),
         (release("requirement: {os: {min: }}"), "requirement.os.min"),
         (release("version_requirement: "), "version_requirement"),

@@ -20,17 +20,16 @@ use crate::scalar;
 use crate::tree::{Data, Node};
 
 /// What a policy and a default policy have in common.
-fn read_common(fields: &mut Fields<'_, '_, '_>) -> DefaultPolicy {
-    reject_empty(fields, &["stages"]);
-    let stages = fields.optional("stages", list(nested(read_stage)));
+fn read_common(fields: &mut Fields<'_, '_, '_>) -> Option<DefaultPolicy> {
+    let stages = fields.required("stages", list(nested(read_stage)));
     let on_gate_fail = fields.optional("on_gate_fail", word(&[("pause", OnGateFail::Pause), ("withdraw", OnGateFail::Withdraw)]));
-    DefaultPolicy {
-        stages: stages.unwrap_or_else(|| vec![Stage::everybody()]),
+    Some(DefaultPolicy {
         on_gate_fail: on_gate_fail.unwrap_or(OnGateFail::Pause),
         auto_complete: fields.optional("auto_complete", flag).unwrap_or(false),
         interactive_bypasses_phase: fields.optional("interactive_bypasses_phase", flag).unwrap_or(false),
         critical_ignores_domains: fields.optional("critical_ignores_domains", flag).unwrap_or(false),
-    }
+        stages: stages?,
+    })
 }
 
 fn print_common(map: Map, common: &DefaultPolicy) -> Map {
@@ -43,7 +42,7 @@ fn print_common(map: Map, common: &DefaultPolicy) -> Map {
 
 /// The `default_policy` of a cohort.
 pub fn read_default(context: &mut Context<'_>, node: &Node, path: &str) -> Option<DefaultPolicy> {
-    nested(|fields| Some(read_common(fields)))(context, node, path)
+    nested(read_common)(context, node, path)
 }
 
 pub fn print_default(policy: &DefaultPolicy) -> Value {
@@ -56,7 +55,7 @@ impl Manifest for Policy {
         reject_empty_with_hint(fields, &["trigger"], "now to begin at once");
         let trigger = fields.optional("trigger", read_trigger).unwrap_or(Trigger::Now);
         let common = read_common(fields);
-        Some(Policy { trigger, ..common.of(release?) })
+        Some(Policy { trigger, ..common?.of(release?) })
     }
 
     fn print(&self, map: Map) -> Map {

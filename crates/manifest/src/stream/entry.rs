@@ -87,9 +87,11 @@ pub struct Details {
     pub version_requirement: Option<String>,
 }
 
-/// The rollout of a version: all devices, or a ramp.
+/// The rollout of a version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rollout {
+    /// The document does not say. A new version is staged by its cohort's default, and any other is for all devices.
+    Unstated,
     /// All devices.
     Full,
     /// No device before `origin`, then the ramp's share.
@@ -143,7 +145,7 @@ impl Entry {
     pub fn throttle(&self) -> Option<(Timestamp, &Ramp)> {
         match &self.rollout {
             Some(Rollout::Throttled { origin, ramp }) => Some((*origin, ramp)),
-            Some(Rollout::Full) | None => None,
+            Some(Rollout::Unstated | Rollout::Full) | None => None,
         }
     }
 
@@ -158,9 +160,13 @@ impl Entry {
         self.dead_end.as_deref().or(self.barrier.as_deref()).or(details).unwrap_or_default()
     }
 
-    /// True if it has no ramp, or bypasses the ramp because it is critical for all devices.
+    /// True if it is critical for all devices.
+    pub fn is_critical(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.urgency == Urgency::Critical)
+    }
+
+    /// True if it has no ramp, or bypasses it.
     fn is_for_all_at_once(&self) -> bool {
-        let is_critical = self.details.as_ref().is_some_and(|details| details.urgency == Urgency::Critical);
-        self.throttle().is_none() || is_critical
+        self.throttle().is_none() || self.is_critical()
     }
 }

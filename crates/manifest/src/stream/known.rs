@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Bundle, BundleId, CohortId, Created, Object, Policy, ProductId, Release, ReleaseId, VersionScheme};
+use tidegate_model::{Bundle, BundleId, CohortId, Created, Object, Policy, ProductId, Release, ReleaseId, Stage, VersionScheme};
 
 /// The existing objects relevant to one cohort.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -11,6 +11,8 @@ pub struct Known {
     pub product: Option<VersionScheme>,
     /// True if the cohort exists.
     pub has_cohort: bool,
+    /// True if the cohort's default policy asks for all devices at once, without a gate.
+    pub is_unstaged: bool,
     /// All releases of the cohort, earliest created first.
     pub releases: Vec<Release>,
     /// Policies of releases of the cohort.
@@ -34,6 +36,9 @@ impl Known {
                 Object::Product(stored) if stored.body.id == *product => known.product = Some(stored.body.version_scheme),
                 Object::Cohort(stored) if stored.body.product == *product && stored.body.id == *cohort => {
                     known.has_cohort = true;
+                    let first = stored.body.default_policy.as_ref().and_then(|policy| policy.stages.first());
+                    known.is_unstaged =
+                        first.is_some_and(|stage| *stage == Stage { name: stage.name.clone(), ..Stage::everybody() });
                 }
                 Object::Bundle(stored) if stored.body.product == *product => {
                     known.bundles.insert(stored.body.id.clone(), stored.body.clone());

@@ -5,6 +5,7 @@ mod linked;
 mod merge;
 mod names;
 mod policy;
+mod staged;
 
 use std::collections::BTreeMap;
 
@@ -31,6 +32,9 @@ pub fn plan(stream: &Stream, product: &ProductId, cohort: &CohortId, known: &Kno
     }
     let linked: Vec<&Release> = known.releases.iter().filter(|release| release.linked).collect();
     let graph = graph_of(&linked, &stream.order)?;
+    let staged = staged::version(stream, &graph, &linked).filter(|_| !known.is_unstaged);
+    let remaining = staged.map(|staged| staged::without_waiting(stream, &graph, staged));
+    let stream = remaining.as_ref().unwrap_or(stream);
     let wanted = wanted(stream, &graph)?;
     let Some((extended, links)) = graph.extended(&wanted) else {
         return Err(format!("the graph of cohort {cohort} cannot be reordered to match the stream"));
@@ -44,6 +48,7 @@ pub fn plan(stream: &Stream, product: &ProductId, cohort: &CohortId, known: &Kno
         latest_before: graph.latest(),
         latest: extended.latest(),
         newest_offered: stream.newest_offered(),
+        staged,
         before: graph,
         graph: extended,
         names: Names::new(product, cohort, known),
@@ -102,6 +107,8 @@ struct Planner<'a> {
     graph: Graph,
     latest: Option<NodeIndex>,
     newest_offered: Option<DottedVersion>,
+    // The version that has the cohort's default stages.
+    staged: Option<DottedVersion>,
     names: Names<'a>,
     commands: Commands,
     plan: Plan,
@@ -163,8 +170,10 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
+    /// Whether the entry is limited, by the stream's ramp or by the cohort's default stages.
     fn is_newest_throttled(&self, entry: Option<&Entry>) -> bool {
-        entry.is_some_and(|entry| entry.is_offered() && entry.throttle().is_some() && self.newest_offered == Some(entry.version))
+        let has_ramp = |entry: &Entry| entry.throttle().is_some() && self.newest_offered == Some(entry.version);
+        entry.is_some_and(|entry| entry.is_offered() && (has_ramp(entry) || self.staged == Some(entry.version)))
     }
 
     /// True if the version that a stop belongs to, the greatest one below, is a dead end now.
@@ -216,7 +225,10 @@ impl<'a> Planner<'a> {
             self.warn(release, warning);
         }
         if let Some(details) = entry.and_then(|entry| entry.details.as_ref()) {
-            self.reconcile_details(release, details, &mut spec, &mut changes);
+            // The date of the document would move the origin of a default ramp.
+            let is_staged = entry.is_some_and(|entry| self.staged == Some(entry.version));
+            let details = Details { published_at: details.published_at.filter(|_| !is_staged), ..details.clone() };
+            self.reconcile_details(release, &details, &mut spec, &mut changes);
         }
         if is_throttled_latest && let Some((origin, ramp)) = entry.and_then(Entry::throttle) {
             if release.published_at != Some(origin) {

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidegate_machine::settings::OS_IMAGES;
 use tidegate_model::hardware::{has_several_boards, parameter};
 use tidegate_model::limits::ARTIFACTS_MAX;
 use tidegate_model::{
@@ -49,7 +48,7 @@ pub(super) fn plan(wanted: &NewRelease, cx: &Context<'_>) -> Result<Plan, Refusa
         || cx.catalog.products().get(&wanted.product).is_some_and(|product| product.body.has(Feature::Boards))
         || wanted.artifacts.len() > ARTIFACTS_MAX
         || has_several_boards(&wanted.artifacts) && names_board(&wanted.artifacts);
-    if !is_split || boards.is_empty() || is_own_cohort || cx.cluster_version < OS_IMAGES && !wanted.per_board {
+    if !is_split || boards.is_empty() || is_own_cohort {
         return plan_release(&shared);
     }
     if wanted.new_product && !shared.environment.target.is_new {

@@ -56,11 +56,13 @@ fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan)
     let (current, revision) = (policy_of(catalog, id), catalog.policies().get(id).map_or(0, |policy| policy.version));
     let is_limited =
         continuous::has_stages(catalog, release) && !matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack);
-    // Without a policy, a draft would go to all devices at once, whatever the request says.
+    // A draft without a policy would get the default one, whatever the request says.
     let lacks_policy = revision == 0 && !release.linked && !matches!(release.place, GraphPlacement::Before(_));
     let needs_stages = is_limited && !request.wanted.insert_unphased && (request.names_targets() || lacks_policy);
-    let wanted = if needs_stages { policy::choose(request, &mut plan.notices)? } else { None };
-    let Some(wanted) = wanted else { return Ok(()) };
+    if !needs_stages {
+        return Ok(());
+    }
+    let wanted = policy::choose(request, &mut plan.notices)?;
     let mut policy = match targeting::last_stage_for(&current, &wanted) {
         _ if lacks_policy => wanted.of(id.clone()),
         // Published stages have admitted devices already. A draft's would admit some that the operator did not name.

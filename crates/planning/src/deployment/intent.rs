@@ -109,10 +109,15 @@ impl NewRelease {
         }
     }
 
+    /// Whether it sets stages or limits, which need gates.
+    pub(super) fn sets_gates(&self) -> bool {
+        let has_limits = self.max_unavailable.is_some() || !self.metrics.is_empty();
+        has_limits || self.stages.is_some() || self.max_failure_share.is_some() || self.min_sample.is_some()
+    }
+
     /// Refuses fields that contradict each other. Ignoring one of them could reach more devices than intended.
     pub(super) fn validate(&self) -> Result<(), Invalid> {
-        let has_limits = self.max_unavailable.is_some() || !self.metrics.is_empty();
-        let sets_gates = has_limits || self.stages.is_some() || self.max_failure_share.is_some() || self.min_sample.is_some();
+        let sets_gates = self.sets_gates();
         let limits_rollout = sets_gates || self.bake.is_some() || !self.selector.is_everybody();
         let (field, rule) = if self.insert_unphased && (limits_rollout || self.supersede) {
             ("insert_unphased", "must not be combined with a selector, stages, gate settings or supersede")

@@ -25,7 +25,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     };
     let allowed = Allowed { supersede: wanted.supersede, insert_unphased: wanted.insert_unphased };
     let next = order::place(cx, target, (Some(version), &bundle.artifacts), allowed, &mut plan)?;
-    let mut policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
+    let mut policy = if next.is_some() { None } else { Some(policy::choose(request, &mut plan.notices)?) };
     let becomes_latest = !wanted.draft && next.is_none();
     let constrained = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| !wanted.supersede);
     let can_continue = |it: &&Release| can_continue_behind(it, &policy_of(cx.catalog, &it.id), cx.now);

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use tidegate_machine::settings::ADAPTIVE_GATES;
 use tidegate_model::{
     BundleId, CohortId, MaxUnavailable, OverrideId, ProductId, ReleaseId, RolloutState, Span, Timestamp, VersionText,
 };
@@ -61,15 +60,6 @@ pub enum Notice {
     RampKept(ReleaseId),
     #[error("ignoring {0}: the default policy sets the gates; to replace that policy, set --stages")]
     OptionsIgnored(Names),
-    #[error(
-        "{effect}, because adaptive gates need cluster version {version}; once all nodes and edges are upgraded: \
-         tidegate cluster settings cluster_version={version}",
-        effect = if *.is_manual { "failures do not pause this rollout" } else { "this rollout uses a fixed failure limit" },
-        version = ADAPTIVE_GATES
-    )]
-    GatesNotAdaptive { is_manual: bool },
-    #[error("a bake of {bake} is less than three check intervals; the product's poll_interval is {interval}")]
-    BakeBelowInterval { bake: Span, interval: Span },
     #[error("a bake of {bake} can pass a build that hangs; an agent needs up to {needed} to report that")]
     BakeMissesHangs { bake: Span, needed: Span },
     #[error("the deadline {0} has passed, so devices install this release without asking")]
@@ -124,8 +114,7 @@ impl Notice {
             Self::GatesKept(_) => "GATES_KEPT",
             Self::RampKept(_) => "RAMP_KEPT",
             Self::OptionsIgnored(_) => "OPTIONS_IGNORED",
-            Self::GatesNotAdaptive { .. } => "GATES_NOT_ADAPTIVE",
-            Self::BakeBelowInterval { .. } | Self::BakeMissesHangs { .. } => "SHORT_BAKE",
+            Self::BakeMissesHangs { .. } => "SHORT_BAKE",
             Self::DeadlinePassed(_) => "DEADLINE_PASSED",
             Self::StageSkipped { .. } => "STAGE_SKIPPED",
             Self::BelowHigher { .. } => "BELOW_HIGHER_VERSION",

@@ -1,17 +1,16 @@
 //! Chooses the policy of a release: the requested stages or ramp, else the cohort's default policy, else the built-in one.
 
-use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
+use tidegate_machine::built_in::{DEFAULT_BAKE, DEFAULT_INTERVAL};
 use tidegate_model::{Catalog, DefaultPolicy, Invalid, Release, continuous, environment, update_slots};
 
 use super::{Names, Notice, Request};
-use crate::staging::{self, DEFAULT_BAKE, FIXED_SAMPLE, Staging};
+use crate::staging::{self, Staging};
 use crate::time_based;
 
-/// The policy; `None` for all devices at once.
-pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {
+pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {
     let mut policy = stages(request, notices)?;
     let wanted = &request.wanted;
-    let mut gates: Vec<_> = policy.iter_mut().flat_map(|policy| &mut policy.stages).flat_map(|stage| &mut stage.gate).collect();
+    let mut gates: Vec<_> = policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).collect();
     let needs_gate = [
         wanted.auto_rollback.then(|| ("auto_rollback", "true".to_owned())),
         wanted.max_unavailable.map(|limit| ("max_unavailable", limit.to_string())),
@@ -28,7 +27,7 @@ pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result
         gate.metrics.extend(wanted.metrics.clone());
         gate.validate().into_iter().find(|invalid| invalid.field == "metrics").map_or(Ok(()), Err)?;
     }
-    let first_has_none = policy.as_ref().and_then(|policy| policy.stages.first()).is_some_and(|stage| stage.gate.is_none());
+    let first_has_none = policy.stages.first().is_some_and(|stage| stage.gate.is_none());
     if let Some(limit) = wanted.max_unavailable.filter(|_| first_has_none) {
         return Err(Invalid::new("max_unavailable", limit.to_string(), "needs a gate in the first stage"));
     }
@@ -49,47 +48,38 @@ pub(super) fn keep_limit(catalog: &Catalog, behind: &Release, policy: Option<&mu
     })
 }
 
-fn stages(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {
+fn stages(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {
     let Request { wanted, cx, source: (source, _), .. } = request;
     let cohort = cx.catalog.cohorts().get(&(wanted.product.clone(), source.clone()));
     let default = cohort.and_then(|cohort| environment::default_policy(cx.catalog, cohort));
     let flag = if wanted.time_based { Some("--time-based") } else { wanted.stages.as_ref().map(|_| "--stages") };
     match (default, flag) {
-        (_, None) if !request.names_targets() && wanted.bake.is_none() => return Ok(default.cloned()),
-        (Some(default), None) => return inherit(request, default, notices).map(Some),
+        (Some(default), None) => return inherit(request, default, notices),
         (Some(_), Some(flag)) => {
             notices.push(Notice::DefaultPolicyReplaced { cohort: request.environment.target.cohort.clone(), flag });
         }
         (None, _) => {}
     }
-    let policy = build(request, notices)?;
-    policy.validate().into_iter().next().map_or(Ok(Some(policy)), Err)
+    let policy = build(request)?;
+    policy.validate().into_iter().next().map_or(Ok(policy), Err)
 }
 
-fn build(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {
+fn build(request: &Request<'_>) -> Result<DefaultPolicy, Invalid> {
     let Request { wanted, cx, environment, source: (cohort, selector), .. } = request;
+    if request.is_time_based() {
+        let interval = wanted.bake.unwrap_or(DEFAULT_INTERVAL);
+        return time_based::policy(interval, environment.selector.clone()).map_err(|invalid| invalid.at("bake_ms"));
+    }
     let staging = Staging {
         stages: wanted.stages.as_deref().map(staging::parse_stages).transpose()?,
         bake: wanted.bake.unwrap_or(DEFAULT_BAKE),
-        is_manual: wanted.manual && wanted.bake.is_none(),
+        is_manual: wanted.manual && wanted.bake.is_none() && (wanted.stages.is_some() || request.names_targets()),
         max_failure_share: wanted.max_failure_share,
         min_sample: wanted.min_sample,
         selector: environment.selector.clone(),
     };
     let known = || (cx.fleet)(&wanted.product, cohort, selector).devices;
-    if wanted.time_based {
-        return time_based::policy(staging.bake, staging.selector).map_err(|invalid| invalid.at("bake_ms"));
-    }
-    if cx.cluster_version < ADAPTIVE_GATES {
-        notices.push(Notice::GatesNotAdaptive { is_manual: staging.is_manual });
-        let is_explicit = wanted.manual && wanted.stages.is_some();
-        return Ok(staging.fixed(if is_explicit { FIXED_SAMPLE } else { staging::default_min_sample(known()) }));
-    }
-    let mut policy = staging.adaptive(if staging.derives_sample() { known() } else { 0 });
-    if cx.cluster_version < EXPOSURE_RULES {
-        staging::downgrade(&mut policy.stages);
-    }
-    Ok(policy)
+    Ok(staging.adaptive(if staging.derives_sample() { known() } else { 0 }))
 }
 
 fn inherit(request: &Request<'_>, default: &DefaultPolicy, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {

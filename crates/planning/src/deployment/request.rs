@@ -1,7 +1,6 @@
 //! Resolves the product, cohort and release that a request is about.
 
-use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
-use tidegate_machine::settings::OS_IMAGES;
+use tidegate_machine::built_in;
 use tidegate_model::{
     AttestationKind, AttestationSpec, Bundle, BundleId, CohortId, Document, Feature, InstallMode, Invalid, Override,
     OverrideTarget, Product, ReleaseId, ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Updater, VersionText, updater,
@@ -44,7 +43,7 @@ impl<'a> Request<'a> {
         };
         if wanted.protocols.contains(&Updater::Sparkle) {
             target.choose_scheme(&wanted.version);
-        } else if target.is_new && cx.cluster_version >= OS_IMAGES {
+        } else if target.is_new {
             target.scheme = Scheme::Natural;
         }
         let version = release::version(target.scheme, &wanted.version)?;
@@ -79,11 +78,25 @@ impl<'a> Request<'a> {
         !self.wanted.manual || !self.wanted.selector.is_everybody()
     }
 
+    /// Whether the request asks for a ramp, or leaves the stages open for clients that cannot report.
+    pub fn is_time_based(&self) -> bool {
+        self.wanted.time_based
+            || !self.wanted.sets_gates() && !self.wanted.auto_rollback && !built_in::can_report(&self.product_after())
+    }
+
+    fn product_before(&self) -> Product {
+        self.product.map_or_else(|| release::new_product(&self.environment.target), |stored| stored.body.clone())
+    }
+
+    fn product_after(&self) -> Product {
+        let mut product = self.product_before();
+        self.wanted.protocols.iter().for_each(|updater| product.enable(*updater));
+        product
+    }
+
     /// The product, if it gains protocols or this feature.
     pub fn product_update(&self, feature: Option<Feature>) -> Option<Document> {
-        let before = self.product.map_or_else(|| release::new_product(&self.environment.target), |stored| stored.body.clone());
-        let mut product = before.clone();
-        self.wanted.protocols.iter().for_each(|updater| product.enable(*updater));
+        let (before, mut product) = (self.product_before(), self.product_after());
         feature.into_iter().for_each(|feature| product.set(feature, true));
         if product == before {
             return None;
@@ -107,13 +120,8 @@ impl<'a> Request<'a> {
         (self.cx.fleet)(&self.wanted.product, &self.source.0, &listed) != Count { devices: 0, is_complete: true }
     }
 
-    /// A gate that does not learn treats devices that have not checked within its bake as absent.
     fn short_bake(&self) -> Option<Notice> {
-        let bake = self.wanted.bake.filter(|_| !self.wanted.time_based)?;
-        let interval = self.product.and_then(|stored| stored.body.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
-        if bake < interval.times(3) && self.cx.cluster_version < tidegate_machine::settings::EXPOSURE_RULES {
-            return Some(Notice::BakeBelowInterval { bake, interval });
-        }
+        let bake = self.wanted.bake.filter(|_| !self.is_time_based())?;
         (bake < HANG_DETECTION).then_some(Notice::BakeMissesHangs { bake, needed: HANG_DETECTION })
     }
 }

@@ -11,6 +11,7 @@ use tidegate_controller::status::Statuses;
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Targeting, Targets};
 use tidegate_machine::Impact;
+use tidegate_machine::built_in::{self, DEFAULT_BAKE};
 use tidegate_model::{
     Artifact, CatalogChange, DeviceKey, MaxUnavailable, ObjectRef, Ppm, Protocol, ReleaseSpec, Span, Transition, Urgency, Verb,
     policy_of,
@@ -22,7 +23,7 @@ use crate::audience::Audience;
 use crate::fixtures::{Cluster, NOW, withdraw};
 use crate::graph;
 use crate::publication::{Publications, Warning};
-use crate::staging::{DEFAULT_BAKE, built_in, parse_selector};
+use crate::staging::parse_selector;
 
 const ADVANCE: Verb = Verb::Advance { domain: None };
 const PUBLISH: Verb = Verb::Publish { supersede: false, insert_unphased: false };
@@ -71,7 +72,7 @@ impl Cluster {
             devices: if *selector == to("1", "empty").selector { 0 } else { 100 },
             is_complete: true,
         };
-        plan(&intent.into(), &Context { catalog: self.catalog(), cluster_version: self.version(), now: NOW, fleet: &fleet })
+        plan(&intent.into(), &Context { catalog: self.catalog(), now: NOW, fleet: &fleet })
     }
 
     #[track_caller]
@@ -128,7 +129,7 @@ fn an_environment_that_splits_off_gets_no_copy_of_an_overtaken_release() {
 fn a_minimal_request_is_staged_and_can_be_repeated() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(new("v2.0"));
-    assert_eq!(cluster.stages("web-2.0.0"), built_in(DEFAULT_BAKE).stages);
+    assert_eq!(cluster.stages("web-2.0.0"), built_in::gated(DEFAULT_BAKE).stages);
     assert_eq!(cluster.plan(new("2.0.0")).unwrap().command, None);
     let other = cluster.plan(NewRelease { artifacts: vec![file("b")], ..new("2.0.0") });
     assert!(matches!(other, Err(Refusal::BundleExists(_, BundleConflict::Content))));
@@ -194,10 +195,24 @@ fn superseding_announces_every_rollout_that_it_withdraws() {
 #[test]
 fn deploying_a_draft_without_a_policy_stages_it() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    cluster.deploy(NewRelease { manual: true, draft: true, ..new("2.0.0") });
-    assert!(cluster.catalog().policies().is_empty());
-    assert_eq!(cluster.deploy(new("2.0.0")).action, Action::Publish);
-    assert_eq!(cluster.stages("web-2.0.0"), built_in(DEFAULT_BAKE).stages);
+    cluster.run(crate::release::plan(&cluster.target(), "2.0.0", vec![file("a")], None, None).unwrap().create_command()).unwrap();
+    let bake = Span::from_secs(60);
+    assert_eq!(cluster.deploy(NewRelease { bake: Some(bake), ..new("2.0.0") }).action, Action::Publish);
+    assert_eq!(cluster.stages("web-2.0.0"), built_in::gated(bake).stages);
+}
+
+#[test]
+fn clients_that_cannot_report_get_a_ramp_unless_the_request_sets_gates() {
+    let (sparkle, hour) = (NewRelease { protocols: [Protocol::Sparkle.into()].into(), ..new("2.0.0") }, Span::from_secs(3_600));
+    for (wanted, interval) in [
+        (sparkle.clone(), Some(built_in::DEFAULT_INTERVAL)),
+        (NewRelease { bake: Some(hour), ..sparkle.clone() }, Some(hour)),
+        (NewRelease { min_sample: Some(3), ..sparkle }, None),
+    ] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        cluster.deploy(wanted);
+        assert_eq!(built_in::interval(&cluster.stages("web-2.0.0")), interval);
+    }
 }
 
 #[test]
@@ -350,8 +365,8 @@ fn a_later_default_policy_reaches_the_cohorts_that_were_split_off() {
 
 #[test]
 fn a_promoted_release_stays_gated() {
-    for (version, is_planned, is_gated) in [(8, true, true), (8, false, true), (7, true, true), (7, false, false)] {
-        let mut cluster = Cluster::at_version(version, &["1.0.0"]);
+    for is_planned in [true, false] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
         cluster.apply(BETA);
         for env in ["test", "beta"] {
             cluster.deploy(NewRelease { cohort: CohortId::new("beta").ok(), stages: None, ..to("2.0.0", env) });
@@ -363,10 +378,8 @@ fn a_promoted_release_stays_gated() {
             cluster.transition("web-beta-2.0.0", promote());
         }
         cluster.transition("stable-2.0.0", PUBLISH);
-        assert_eq!(cluster.offer("m1", "prod", "1.0.0") == "-", is_gated, "{version} {is_planned}");
-        assert!(
-            cluster.stages("stable-2.0.0").iter().all(|stage| stage.selector.is_everybody() && stage.gate.is_some() == is_gated)
-        );
+        assert_eq!(cluster.offer("m1", "prod", "1.0.0"), "-", "{is_planned}");
+        assert!(cluster.stages("stable-2.0.0").iter().all(|stage| stage.selector.is_everybody() && stage.gate.is_some()));
     }
 }
 
@@ -390,7 +403,7 @@ fn a_promotion_keeps_the_stages_of_a_default_policy_and_adds_what_they_lack() {
     for (default, expected) in [
         ("{name: own, gate: {approvals: 1}}", vec![("own", false)]),
         ("{name: few, exposure: {percent: 5}}, {name: rest}", vec![("few", true), ("rest", false)]),
-        ("{name: open}", vec![("canary", false), ("all", false)]),
+        ("{name: open}", vec![("open", false)]),
     ] {
         let mut cluster = Cluster::with_versions(&["1.0.0"]);
         cluster.apply(&format!("[{BETA}, {{kind: cohort, id: stable, product: web, default_policy: {{stages: [{default}]}}}}]"));

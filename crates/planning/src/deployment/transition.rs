@@ -1,21 +1,20 @@
 //! Plans the publication of a draft, and promotion. The state machine checks the lifecycle, so a retry gets its first result.
 
-use tidegate_machine::promotion::{self, admits_all_at_once};
-use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
+use tidegate_machine::promotion;
 use tidegate_model::{
-    Artifact, CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId,
-    ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Transition, Verb, VersionText, environment, policy_of,
+    Artifact, CohortId, Command, Document, GraphPlacement, Invalid, ObjectRef, Release, ReleaseId, ReleaseSpec, Scheme, Spec,
+    Stored, Transition, Verb, VersionText, environment, policy_of,
 };
 
 use super::order::{self, Allowed};
 use super::{Action, Context, Notice, Plan, Refusal};
+use crate::graph;
 use crate::release::Target;
-use crate::{graph, staging, time_based};
 
 pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusal> {
     let stored = cx.catalog.releases().get(&wanted.release);
     let stored = stored.ok_or_else(|| Refusal::NotFound(ObjectRef::Release(wanted.release.clone())))?;
-    let (source, policy) = (&stored.body, policy_of(cx.catalog, &wanted.release));
+    let source = &stored.body;
     let (mut plan, mut step) = (Plan::keep(source), wanted.clone());
     match &wanted.verb {
         &Verb::Publish { supersede, insert_unphased } => {
@@ -42,16 +41,10 @@ pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusa
             (plan.action, plan.cohort) = (Action::Draft, to.clone());
             let allowed = Allowed { supersede: false, insert_unphased: false };
             order::place(cx, &target, (version.as_ref(), files_of(cx, source)), allowed, &mut plan)?;
-            let gated = promoted_policy(cx, source, &policy, to);
-            // The policy must go to this draft, even if another release takes the number first.
-            let new_id = (new_id.is_some() || gated.is_some() || is_taken || spelled != version).then(|| plan.release.clone());
+            let new_id = (new_id.is_some() || is_taken || spelled != version).then(|| plan.release.clone());
             step.verb = Verb::Promote { to: to.clone(), new_id, keep_version };
             plan.push(Command::Transition(step));
-            if let Some(gated) = gated {
-                let has_gate = promotion::first_gate(&gated.stages).is_some();
-                plan.notices.push(if has_gate { Notice::GatesKept } else { Notice::RampKept }(source.id.clone()));
-                plan.write(Document { spec: Spec::Policy(gated.of(plan.release.clone())), expected_version: None });
-            }
+            plan.notices.extend(kept_precautions(cx, source, to));
         }
         // The other verbs need no plan.
         _ => return Err(Invalid::new("transition", "", "must publish or promote; use TransitionRolloutState").into()),
@@ -80,28 +73,12 @@ pub(super) fn prepare_draft(
     Ok(())
 }
 
-/// The policy that the state machine gives the copy from cluster version 8. If that admits all devices at once, which may suit a small
-/// cohort, it gains the canary of the built-in policy. A ramp without a gate stays a ramp, unless the cohort has stages of its own.
-fn promoted_policy(cx: &Context<'_>, source: &Release, policy: &Policy, to: &CohortId) -> Option<DefaultPolicy> {
+/// What the state machine carries over to the copy.
+fn kept_precautions(cx: &Context<'_>, source: &Release, to: &CohortId) -> Option<Notice> {
     let cohort = cx.catalog.cohorts().get(&(source.product.clone(), to.clone()))?;
     let default = environment::default_policy(cx.catalog, cohort);
-    let Some(mut gated) = promotion::gated_policy(cx.catalog, source, policy, default) else {
-        let is_open =
-            |it: &DefaultPolicy| it.stages.first().is_some_and(|first| first.gate.is_none() && admits_all_at_once(first));
-        let interval = time_based::interval(&policy.stages).filter(|_| default.is_none_or(is_open))?;
-        return time_based::policy(interval, Selector::default()).ok();
-    };
-    if cx.cluster_version >= ADAPTIVE_GATES && gated.stages.first().is_some_and(admits_all_at_once) {
-        let bake = promotion::first_gate(&gated.stages).map(|gate| gate.bake).filter(|bake| *bake > Span::ZERO);
-        let mut stages = staging::built_in(bake.unwrap_or(staging::DEFAULT_BAKE)).stages;
-        if cx.cluster_version < EXPOSURE_RULES {
-            staging::downgrade(&mut stages);
-        }
-        let mut canary = stages.swap_remove(0);
-        canary.name = crate::targeting::unused_name(&gated.stages, &canary.name, 1);
-        gated.stages.insert(0, canary);
-    }
-    Some(gated)
+    let kept = promotion::policy(cx.catalog, source, &policy_of(cx.catalog, &source.id), default)?;
+    Some(if promotion::first_gate(&kept.stages).is_some() { Notice::GatesKept } else { Notice::RampKept }(source.id.clone()))
 }
 
 fn files_of<'c>(cx: &Context<'c>, release: &Release) -> &'c [Artifact] {

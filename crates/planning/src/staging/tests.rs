@@ -7,6 +7,10 @@ use crate::fixtures::{policy, staging};
 const GATE: &str =
     "bake: 15m, adaptive: true, learn: true, continuous: true, tolerate_percent: 1, stop_percent: 10, deadline: 15m";
 
+fn template(stages: Vec<Stage>, auto_complete: bool) -> DefaultPolicy {
+    DefaultPolicy { auto_complete, ..built_in::with_stages(stages) }
+}
+
 fn gates(policy: DefaultPolicy) -> Vec<Gate> {
     assert_eq!(policy.validate(), []);
     policy.stages.into_iter().map(|stage| stage.gate.unwrap()).collect()
@@ -16,8 +20,8 @@ fn gates(policy: DefaultPolicy) -> Vec<Gate> {
 fn the_built_in_policy_is_an_ordinary_manifest() {
     let paced = format!("exposure: {{proven: {{first: 10, factor: 3, soak: 15m}}}}, gate: {{{GATE}}}");
     let stages = policy(&format!("{{name: canary, {paced}}}, {{name: everybody, {paced}}}")).stages;
-    assert_eq!(built_in(DEFAULT_BAKE), template(stages, true));
-    assert_eq!(staging(None).adaptive(300), built_in(DEFAULT_BAKE));
+    assert_eq!(built_in::gated(built_in::DEFAULT_BAKE), template(stages, true));
+    assert_eq!(staging(None).adaptive(300), built_in::gated(built_in::DEFAULT_BAKE));
 }
 
 #[test]
@@ -56,17 +60,6 @@ fn a_derived_sample_fits_its_stage() {
     assert_eq!([5, 300, 10_000].map(|known| samples(shares, None, known)), [[0, 0, 0], [0, 5, 15], [20, 20, 20]]);
     assert_eq!(samples(shares, Some(7), 5), [7, 7, 7]);
     assert_eq!(samples(None, Some(7), 5), [7, 0]);
-}
-
-#[test]
-fn an_older_cluster_gets_a_fixed_limit() {
-    let gate = "gate: {bake: 15m, min_sample: 3, max_failure_percent: 5}";
-    let stages = format!(
-        "{{name: canary, exposure: {{percent: 1}}, {gate}}}, {{name: pilot, exposure: {{percent: 10}}, {gate}}}, {{name: broad, {gate}}}"
-    );
-    assert_eq!(staging(None).fixed(3), template(policy(&stages).stages, true));
-    let manual = Staging { is_manual: true, ..staging(Some("all=100")) };
-    assert_eq!(manual.fixed(3), template(vec![Stage::everybody()], false));
 }
 
 #[test]

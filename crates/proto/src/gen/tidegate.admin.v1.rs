@@ -6433,9 +6433,10 @@ pub mod deployment_service_client {
                 );
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Offers a version to all these machines at once. A new version replaces the previous targeted deployment, and the same version
-        /// adds the machines to it. An earlier version pins the machines to it with an override, until a later call names them again.
-        /// There is no gate; DeployService has staged rollouts. Warnings are in the response metadata `tidegate-warning`.
+        /// Rolls a version out to these machines, in the cohort's default stages or the built-in ones. A new version replaces the previous
+        /// targeted deployment, and the same version adds the machines to it. An earlier version pins the machines to it with an override,
+        /// until a later call names them again; one that has not passed its stages can be pinned on ten machines.
+        /// Warnings are in the response metadata `tidegate-warning`.
         pub async fn request_deploy_payload_to_targets(
             &mut self,
             request: impl tonic::IntoRequest<super::RequestDeployPayloadToTargetsRequest>,
@@ -6518,9 +6519,10 @@ pub mod deployment_service_server {
             tonic::Response<super::UploadNewPayloadsResponse>,
             tonic::Status,
         >;
-        /// Offers a version to all these machines at once. A new version replaces the previous targeted deployment, and the same version
-        /// adds the machines to it. An earlier version pins the machines to it with an override, until a later call names them again.
-        /// There is no gate; DeployService has staged rollouts. Warnings are in the response metadata `tidegate-warning`.
+        /// Rolls a version out to these machines, in the cohort's default stages or the built-in ones. A new version replaces the previous
+        /// targeted deployment, and the same version adds the machines to it. An earlier version pins the machines to it with an override,
+        /// until a later call names them again; one that has not passed its stages can be pinned on ten machines.
+        /// Warnings are in the response metadata `tidegate-warning`.
         async fn request_deploy_payload_to_targets(
             &self,
             request: tonic::Request<super::RequestDeployPayloadToTargetsRequest>,
@@ -14663,7 +14665,7 @@ pub struct GetRolloutStatusResponse {
     /// The release with its rollout.
     #[prost(message, optional, tag = "1")]
     pub release: ::core::option::Option<super::super::types::v1::Object>,
-    /// Its policy; absent: everybody, at once.
+    /// Its policy. A draft without one gets the default when it is published; an adopted or inserted release needs none.
     #[prost(message, optional, tag = "2")]
     pub policy: ::core::option::Option<super::super::types::v1::Object>,
     /// Of an ACTIVE rollout: WAITING_TRIGGER, RUNNING, BAKING, AWAITING_APPROVAL, INCONCLUSIVE or WAITING_DOMAIN; else empty.

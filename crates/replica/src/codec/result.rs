@@ -33,7 +33,7 @@ fn outcome_in(outcome: types::Outcome) -> Result<Outcome, String> {
     Ok(Outcome {
         config_version: outcome.config_version,
         objects: outcome.objects.into_iter().map(object_outcome_in).collect::<Result<_, _>>()?,
-        warnings: outcome.warnings.into_iter().map(warning_in).collect::<Result<_, _>>()?,
+        warnings: outcome.warnings.into_iter().filter_map(warning_in).collect::<Result<_, _>>()?,
     })
 }
 
@@ -67,10 +67,11 @@ fn warning_out(warning: &Warning) -> types::Warning {
     }
 }
 
-fn warning_in(warning: types::Warning) -> Result<Warning, String> {
-    let code = WarningCode::parse(&warning.code).ok_or_else(|| format!("warning {:?} is unknown", warning.code))?;
-    let subject = reference_in(warning.object)?.ok_or("object of a warning is missing")?;
-    Ok(Warning { code, subject, text: warning.message })
+/// `None` for a warning that an earlier build has stored, and that this one does not have.
+fn warning_in(warning: types::Warning) -> Option<Result<Warning, String>> {
+    let code = WarningCode::parse(&warning.code)?;
+    let subject = reference_in(warning.object).and_then(|object| object.ok_or("object of a warning is missing".to_owned()));
+    Some(subject.map(|subject| Warning { code, subject, text: warning.message }))
 }
 
 fn rejection_out(rejection: &Rejection) -> types::Rejection {

@@ -148,7 +148,7 @@ async fn a_rejected_release_keeps_its_upload() {
     let preview = browser
         .submit(&form, action, &[("version", "2.0.0")])
         .await
-        .expect(200, &["deploy os.bin --version 2.0.0 --product os --stages all=100 --bake 15m"]);
+        .expect(200, &["deploy os.bin --version 2.0.0 --product os --stages all=100"]);
     browser.submit(&preview, action, &[("reason", "go")]).await.expect(200, &["stage 1 of 1 (all)"]);
     let file = cluster.clients[0].check("r0").await.artifacts.remove(0);
     assert_eq!(Browser::new(cluster.nodes[0].device_addr()).get(file.url()).await.body, "abc");

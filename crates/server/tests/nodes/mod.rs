@@ -154,12 +154,21 @@ pub fn product(releases: u32) -> Vec<types::document::Spec> {
             default_cohort: Some("stable".into()),
             ..types::Product::default()
         }),
-        types::document::Spec::Cohort(types::Cohort { id: "stable".into(), product: "os".into(), ..types::Cohort::default() }),
+        types::document::Spec::Cohort(types::Cohort {
+            id: "stable".into(),
+            product: "os".into(),
+            default_policy: Some(all_at_once()),
+            ..types::Cohort::default()
+        }),
     ];
     for number in 0..releases {
         specs.extend(release(number));
     }
     specs
+}
+
+fn all_at_once() -> types::DefaultPolicy {
+    types::DefaultPolicy { stages: vec![(&tidegate_model::Stage::everybody()).into()], ..types::DefaultPolicy::default() }
 }
 
 /// Bundle and release number `number`.

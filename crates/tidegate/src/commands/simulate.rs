@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use tidegate_machine::built_in::{self, DEFAULT_BAKE};
 use tidegate_manifest::percent;
 use tidegate_manifest::print::Value;
 use tidegate_model::{Held, Policy, Ppm, ReleaseId, Span, Spec};
-use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
 use tidegate_simulator::{Ending, Fault, Fleet, Group, Kind, Mix, Point, Report, Run, Symptom, drawing, play_seeds};
 
 use crate::cli::Output;
@@ -33,7 +33,7 @@ fn read(arguments: &Simulate) -> Outcome<Run> {
         Some(path) => policy_of(path, arguments.release.as_deref())?,
         None => {
             let bake = optional_duration("--bake", arguments.bake.as_deref())?.unwrap_or(DEFAULT_BAKE);
-            built_in(bake).of(ReleaseId::new("simulated").expect("a plain word is an id"))
+            built_in::gated(bake).of(ReleaseId::new("simulated").expect("a plain word is an id"))
         }
     };
     let mix = Mix { attributes: values(&arguments.values)?, tags: tags(&arguments.tags)? };

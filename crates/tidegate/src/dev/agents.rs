@@ -9,9 +9,10 @@ use anyhow::Context as _;
 use clap::Parser;
 use tidegate_agent::agent::{self, Control};
 use tidegate_client::{Client, Run};
+use tidegate_machine::built_in;
 use tidegate_manifest::Source;
 use tidegate_model::{Artifact, Document, PAYLOADS, ProductId, Span, Spec};
-use tidegate_planning::{plural, staging};
+use tidegate_planning::plural;
 use tidegate_platform::Platform;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -132,7 +133,7 @@ async fn release(client: &Client, path: &Path) -> Outcome {
             bundle.artifacts = vec![Artifact { name: "hello".to_owned(), ..file.artifact(None) }];
             debug_assert!(bundle.artifacts[0].url.as_ref().is_some_and(|url| url.starts_with(PAYLOADS)));
         } else if let Spec::Cohort(cohort) = &mut document.spec {
-            cohort.default_policy = Some(staging::built_in(BAKE));
+            cohort.default_policy = Some(built_in::gated(BAKE));
         }
     }
     client.apply(&documents, &client.request_id(), Run::Commit).await?;

@@ -1,5 +1,4 @@
-//! Copies a COMPLETED release into a following cohort, with that cohort's default policy. Without one, the copy goes to all
-//! devices and auto-completes, so that chains of followers work.
+//! Copies a COMPLETED release into a following cohort, where it is staged like any release without a policy.
 
 use tidegate_model::{CohortId, Created, ObjectRef, Policy, Release, ReleaseId, RolloutState, VersionText};
 
@@ -9,6 +8,7 @@ use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::index::CohortKey;
 use crate::rejection::Cause;
+use crate::settings::SAFE_DEFAULTS;
 
 /// Makes the copy `RELEASE@COHORT` and publishes it; a refusal leaves it a flagged draft.
 pub(super) fn follow(edit: &mut Edit, context: &StepContext, cohort: &CohortId) -> Result<(), Cause> {
@@ -37,10 +37,14 @@ pub(super) fn follow(edit: &mut Edit, context: &StepContext, cohort: &CohortId) 
         disabled: source.disabled,
         ..follows::draft_of(source, id.clone(), cohort.clone())
     };
-    let everybody = || Policy { auto_complete: true, ..Policy::implicit(id.clone()) };
-    let policy = default_policy::of(edit, &copy).unwrap_or_else(everybody);
+    // Earlier versions offered the copy to all devices, unless its cohort had a default policy.
+    let is_unstaged = edit.settings.cluster_version < SAFE_DEFAULTS;
+    let everybody = || is_unstaged.then(|| Policy { auto_complete: true, ..Policy::implicit(id.clone()) });
+    let policy = default_policy::of_cohort(edit, &copy).map(|policy| policy.of(id.clone())).or_else(everybody);
     edit.put(copy, BumpRevision::Yes);
-    edit.put(policy, BumpRevision::Yes);
+    if let Some(policy) = policy {
+        edit.put(policy, BumpRevision::Yes);
+    }
     fire::publish_or_flag(edit, &id);
     Ok(())
 }

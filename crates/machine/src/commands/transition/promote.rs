@@ -11,7 +11,7 @@ use crate::lifecycle::Action;
 use crate::promotion;
 use crate::readiness;
 use crate::rejection::{Cause, Code};
-use crate::settings::EXPOSURE_RULES;
+use crate::settings::{EXPOSURE_RULES, SAFE_DEFAULTS};
 
 /// Stages the release's bundle in another cohort of the product, at the place of the latest.
 pub(super) fn promote(
@@ -51,9 +51,10 @@ pub(super) fn promote(
     default_policy::assign(edit, &id);
     if edit.settings.cluster_version >= EXPOSURE_RULES {
         let default = edit.policy(&id).map(|assigned| assigned.body.clone().into());
-        if let Some(gated) = promotion::gated_policy(edit.before(), source, &edit.policy_of(source).body, default.as_ref()) {
-            edit.put(gated.of(id.clone()), BumpRevision::Yes);
-            edit.name(ObjectRef::Policy(id));
+        let kept =
+            if edit.settings.cluster_version >= SAFE_DEFAULTS { promotion::policy } else { promotion::policy_of_version_8 };
+        if let Some(kept) = kept(edit.before(), source, &edit.policy_of(source).body, default.as_ref()) {
+            default_policy::store(edit, kept.of(id));
         }
     }
     Ok(())

@@ -6,6 +6,7 @@ use tidegate_model::{Exposure, ObjectRef, Policy, Release, RolloutState, SaltOri
 
 use super::TransitionRequest;
 use crate::commands::{overtaken, stage_change};
+use crate::default_policy;
 use crate::edit::{BumpRevision, Edit};
 use crate::graph::{self, LinkPosition};
 use crate::index::cohort_of;
@@ -37,15 +38,16 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
         }
         Some(_) => {
             end_gates(edit, &policy.body);
-            if !is_for_everybody_at_once(&policy.body) {
-                let text = "the release is not the latest: all devices below it get it at once, regardless of its policy";
-                edit.warn(WarningCode::PolicyIgnored, ObjectRef::Policy(draft.id.clone()), text);
-            }
             None
         }
         None => replace_latest(edit, request, &position, supersede)?,
     };
 
+    // After the last refusal, because an automatic publication that is refused must write nothing.
+    if let Some(default) = default_policy::at_publication(edit, draft) {
+        default_policy::store(edit, default);
+    }
+    let policy = edit.policy_of(draft);
     warn_of_exclusions(edit, draft, &policy.body);
     warn_of_protocols(edit, draft);
     let mut release = request.moved(step);
@@ -174,8 +176,4 @@ fn warn_of_protocols(edit: &mut Edit, draft: &Release) {
             edit.warn(WarningCode::MissingForProtocol, ObjectRef::Bundle(draft.bundle.clone()), text);
         }
     }
-}
-
-fn is_for_everybody_at_once(policy: &Policy) -> bool {
-    policy.stages.first().is_some_and(|stage| stage.selector.is_everybody() && stages::admits_everybody_at_once(&stage.exposure))
 }

@@ -1,6 +1,7 @@
 //! One state machine with its snapshot, and feeds as they are written by hand.
 
 use tidegate_eligibility::{Decision, Mode, Request, Snapshot, Stamp, compile, decide};
+use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, State, apply};
 use tidegate_model::{
     CohortId, Command, Entry, Object, Principal, ProductId, ReleaseId, RequestId, Seed, Timestamp, Transition, Verb,
@@ -74,7 +75,11 @@ pub fn target() -> Target {
 
 impl Cluster {
     pub fn new() -> Self {
-        Self { state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false }), snapshot: Snapshot::empty() }
+        Self {
+            state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false })
+                .at_cluster_version(CLUSTER_VERSION_MAX),
+            snapshot: Snapshot::empty(),
+        }
     }
 
     pub fn objects(&self) -> Vec<Object> {

@@ -245,5 +245,6 @@ fn a_pre_release_does_not_choose_the_versions_of_all_others() {
     let mut cluster = Cluster::new();
     cluster.import(&feed(&[item("3.0.0-beta.1", "")]), day(0)).unwrap();
     cluster.import(&feed(&[item("3.0", ""), item("3.0.0-beta.1", "")]), day(1)).unwrap();
+    cluster.verb("3.0.0", tidegate_model::Verb::Complete, day(1));
     assert_eq!(cluster.offered(&host("2.9.0"), day(1)).as_deref(), Some("3.0.0"));
 }

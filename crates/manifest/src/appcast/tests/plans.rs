@@ -3,7 +3,7 @@
 use expect_test::{Expect, expect};
 use tidegate_model::{Command, Document, DottedVersion, Framework, InstallMode, ReleaseSpec, Signature, Spec, Timestamp, Verb};
 
-use super::cluster::{Cluster, Host, day, feed, host, item, phased};
+use super::cluster::{Cluster, DATE_TEXT, Host, day, feed, host, item, phased};
 
 fn channel(name: &str) -> String {
     format!("<sparkle:channel>{name}</sparkle:channel>")
@@ -83,10 +83,11 @@ fn a_new_item_completes_the_one_that_was_phased_and_holds_it_until_its_ramp_is_o
         &expect![[r#"
         complete 3.0: another release follows it in the stream
         3.0: is not offered
-        new release 4.0: offered
+        new release 4.0: offered, in the default stages of its cohort
         warning: 3.0: is throttled but not the newest: nobody gets it until the stream offers it to everybody
     "#]],
     );
+    cluster.verb("4.0", Verb::Complete, day(1));
     assert_eq!(cluster.offered(&host("1.0"), day(1)).as_deref(), Some("4.0"));
     let plan = cluster.import(&feed(&[item("2.0", ""), older, item("4.0", "")]), day(7)).unwrap();
     expect![[r#"
@@ -252,4 +253,31 @@ fn fields_that_a_feed_does_not_carry_survive_an_import() {
     cluster.import(&feed(&[item("2.0", os)]), day(3)).unwrap();
     release.requirement.os_min = Some(DottedVersion::parse("12").unwrap());
     assert_eq!(stored(&cluster), release, "only what the feed changed is different");
+}
+
+#[test]
+fn a_new_item_without_phasing_is_staged_and_others_wait_for_it() {
+    let items = ["1.0", "2.0", "3.0", "4.0"].map(|version| item(version, &format!("<pubDate>{DATE_TEXT}</pubDate>")));
+    let offers =
+        |cluster: &Cluster, now| [0, 6].map(|group| cluster.offered(&Host { group: Some(group), ..host("1.0") }, day(now)));
+    let mut cluster = Cluster::new();
+    cluster.import(&feed(&items[..1]), day(0)).unwrap();
+    let mut product = cluster.state.catalog().products()["app"].body.clone();
+    product.enable(tidegate_model::Updater::Sparkle);
+    cluster.run(Command::Apply(vec![Document { spec: Spec::Product(product), expected_version: None }]), day(0)).unwrap();
+
+    expect![[r#"
+        new release 3.0: offered, in the default stages of its cohort
+        warning: 2.0: not imported until 3.0 has completed or is withdrawn; then repeat the import
+    "#]]
+    .assert_eq(&shown(&cluster.import(&feed(&items[..3]), day(30)).unwrap()));
+    assert_eq!(offers(&cluster, 30), [Some("3.0".to_owned()), None]);
+    assert_eq!(cluster.import(&feed(&items), day(31)).unwrap().commands, []);
+    cluster.verb("3.0", Verb::Complete, day(36));
+    cluster.import(&feed(&items), day(36)).unwrap();
+    assert_eq!(offers(&cluster, 36), ["4.0", "3.0"].map(|version| Some(version.to_owned())));
+
+    let critical = [&items[..], &[item("5.0", "<sparkle:criticalUpdate/>")]].concat();
+    cluster.import(&feed(&critical), day(37)).unwrap();
+    assert_eq!(offers(&cluster, 37), ["5.0"; 2].map(|version| Some(version.to_owned())));
 }

@@ -107,5 +107,6 @@ fn only_files_that_clients_can_install_are_listed() {
     let documents = crate::parse(&[Source { name: String::new(), text }]).unwrap();
     cluster.run(Command::Apply(documents.into_iter().map(|document| document.value).collect()), day(0)).unwrap();
     cluster.verb("r", Verb::Publish { supersede: false, insert_unphased: false }, day(0));
+    cluster.verb("r", Verb::Complete, day(0));
     assert_eq!(enclosures(&cluster), ["arm.zip arm64 macos", "intel.zip macos", "a.exe windows-x64 MEUCIQ==", "App-1.0.zip"]);
 }

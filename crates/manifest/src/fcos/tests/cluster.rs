@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
+use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, State, apply};
 use tidegate_model::{CohortId, Command, Entry, Object, Principal, ProductId, RequestId, RolloutState, Salt, Seed, Timestamp};
 
@@ -35,7 +36,8 @@ impl Tells {
 impl Cluster {
     pub fn new() -> Self {
         Self {
-            state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false }),
+            state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false })
+                .at_cluster_version(CLUSTER_VERSION_MAX),
             snapshot: Snapshot::empty(),
             product: ProductId::new("fcos").expect("an id"),
             cohort: CohortId::new("stable").expect("an id"),

@@ -124,7 +124,7 @@ impl<'a> Planner<'a> {
         Ok(id)
     }
 
-    /// True for the new node that the stream throttles: it is published as a draft, all others are adopted.
+    /// True for the new node that is limited: it is published as a draft, all others are adopted.
     fn is_to_be_published(&self, index: NodeIndex, entry: &Entry) -> bool {
         self.graph.nodes[index].role == Role::Version && self.is_newest_throttled(Some(entry))
     }
@@ -145,6 +145,8 @@ impl<'a> Planner<'a> {
         };
         let throttle = entry.throttle().filter(|_| is_draft);
         let details = entry.details.as_ref();
+        // As the origin of a default ramp, the date would skip a part of it.
+        let date = details.and_then(|details| details.published_at).filter(|_| !is_draft);
         let known_bundle = self.known.bundles.get(&bundle);
         let requirement = match (details, known_bundle) {
             (Some(details), Some(known)) if known.requires != details.requirement => details.requirement.clone(),
@@ -160,7 +162,7 @@ impl<'a> Planner<'a> {
             requirement,
             urgency: details.map_or(Urgency::Normal, |details| details.urgency.clone()),
             install_mode: details.map_or(InstallMode::Auto, |details| details.install_mode.clone()),
-            published_at: throttle.map(|(origin, _)| origin).or(details.and_then(|details| details.published_at)),
+            published_at: throttle.map(|(origin, _)| origin).or(date),
             notes: flags.notes.clone(),
             previous,
             next,
@@ -168,10 +170,13 @@ impl<'a> Planner<'a> {
             ..ReleaseSpec::new(id.clone(), self.product.clone(), self.cohort.clone(), bundle)
         };
         self.plan.warnings.extend(flags.warning.as_ref().map(|warning| format!("{id}: {warning}")));
-        self.plan.summary.push(format!("new release {id}: {}", flags.describe(throttle.map(|(_, ramp)| ramp))));
+        let stages = if is_draft && throttle.is_none() { ", in the default stages of its cohort" } else { "" };
+        self.plan.summary.push(format!("new release {id}: {}{stages}", flags.describe(throttle.map(|(_, ramp)| ramp))));
         self.apply(Spec::Release(Box::new(spec)));
         if let Some((_, ramp)) = throttle {
             self.apply(Spec::Policy(policy::of_ramp(&id, ramp, &self.stream.defaults)));
+        }
+        if is_draft {
             let publish = Transition::new(id, Verb::Publish { supersede: false, insert_unphased: false });
             self.commands.publications.push(Command::Transition(publish));
         }

@@ -130,7 +130,7 @@ fn a_trigger_does_not_publish_a_failed_version() {
     cluster.steer("web-beta-2.0.0", failure());
     cluster.apply(
         "[{kind: release, id: later, product: web, cohort: stable, bundle: web-2.0.0, version: 2.0.0},
-          {kind: policy, release: later, trigger: {after: web-1.0.0}}]",
+          {kind: policy, release: later, trigger: {after: web-1.0.0}, stages: [{name: all}]}]",
     );
     cluster.steer("web-1.0.0", StepAction::Fire);
     let rollout = &cluster.body("later").rollout;

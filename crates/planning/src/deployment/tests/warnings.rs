@@ -43,14 +43,14 @@ fn overtaking_a_rollout_whose_devices_are_silent_is_a_warning() {
 }
 
 #[test]
-fn publishing_a_critical_release_warns_that_it_skips_its_stages() {
+fn publishing_a_critical_release_counts_as_opening_it_to_all() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let id = cluster.deploy(NewRelease { draft: true, ..new("2.0.0") }).release;
     let spec = ReleaseSpec { urgency: Urgency::Critical, ..ReleaseSpec::of(&cluster.catalog().releases()[&id].body) };
     cluster.run(Command::Apply(vec![Document { spec: Spec::Release(Box::new(spec)), expected_version: None }])).unwrap();
     let publish = Command::Transition(Transition::new(id.clone(), PUBLISH));
     assert_eq!(Impact::of_command(cluster.catalog(), publish, NOW).opens_to_all, std::slice::from_ref(&id));
-    assert_eq!(cluster.warnings_of("web-2.0.0", PUBLISH), [Warning::SkipsStages(id)]);
+    cluster.transition("web-2.0.0", PUBLISH);
     assert_eq!(cluster.offers(), ["2.0.0"; 3]);
 }
 

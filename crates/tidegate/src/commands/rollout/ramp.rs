@@ -1,9 +1,10 @@
 //! `rollout ramp`, and the warning that suggests it.
 
 use tidegate_client::{Client, Consistency, Run};
+use tidegate_machine::built_in::DEFAULT_INTERVAL;
 use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, Bundle, Command, Document, ObjectRef, Policy, Product, Protocol, ReleaseId, RolloutState, Selector, Span, Spec,
+    Artifact, Bundle, Command, Document, ObjectRef, Policy, Product, Protocol, ReleaseId, RolloutState, Selector, Spec,
     StoredBody as _, Transition, Verb,
 };
 use tidegate_planning::{RolloutView, time_based};
@@ -15,9 +16,6 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{lookup, time};
-
-/// Desktop apps usually check once a day.
-const SUGGESTED_INTERVAL: Span = Span::from_days(1);
 
 /// Replaces the stages that have not opened with a ramp. An active rollout advances to it in the same write.
 pub async fn ramp(
@@ -96,11 +94,11 @@ async fn warning(client: &Client, release: &ReleaseId) -> Outcome<Vec<String>> {
     } else if !effects.iter().any(|(protocol, _)| *protocol == Protocol::Sparkle) {
         return Ok(lines);
     }
-    let ramp = time_based::policy(SUGGESTED_INTERVAL, Selector::default()).map_err(Failure::usage)?;
+    let ramp = time_based::policy(DEFAULT_INTERVAL, Selector::default()).map_err(Failure::usage)?;
     lines.push(match time_based::convert(&view, &ramp) {
-        Ok(_) => format!("to roll it out by time instead: tidegate rollout ramp {release} --bake {SUGGESTED_INTERVAL}"),
+        Ok(_) => format!("to roll it out by time instead: tidegate rollout ramp {release} --bake {DEFAULT_INTERVAL}"),
         Err(_) => format!("to pass a stage without evidence: tidegate rollout advance {release}"),
     });
-    lines.push(format!("for later releases, use --time-based --bake {SUGGESTED_INTERVAL} with `deploy`"));
+    lines.push(format!("for later releases, use --time-based --bake {DEFAULT_INTERVAL} with `deploy`"));
     Ok(lines)
 }

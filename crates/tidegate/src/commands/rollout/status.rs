@@ -42,7 +42,10 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         ("release", text(release.as_str())),
         ("state", text(rollout.state.as_str())),
         ("sub_status", text(if output == Output::Table { render::label(&summary) } else { summary.sub_status.clone() })),
-        ("stage", text(&status.stage)),
+        (
+            "stage",
+            if rollout.state == RolloutState::Draft && status.policy.is_none() { Value::Null } else { text(&status.stage) },
+        ),
         ("stage_number", number(u64::from(rollout.stage_index) + 1)),
         ("stages", number(u64::from(status.stage_count))),
         ("share", percentage(status.share_ppm)),

@@ -1,5 +1,6 @@
 # The guides in docs/guide/updaters, with TLS, a token and a load balancer.
 . "$(dirname "$0")/../updaters.sh"
+are_products_public=false
 start_cluster
 start_proxy
 mkdir bin

@@ -82,7 +82,7 @@ async fn configuration_in_git() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn updaters_with_default_settings() {
-    let cluster = Cluster::start(1).await;
+    let cluster = Cluster::start_with(1, "products.public = false").await;
     let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints()), ("SERVER", format!("http://{}", cluster.device(0).address()))];
     crate::updaters::phones::build(cluster.folder.path(), &["heron", "egret"], 1);
     for entry in std::fs::read_dir(Path::new(GUIDES).join("updaters")).expect("the guides are part of the repository") {
@@ -173,6 +173,8 @@ async fn own_certificates() {
         ("/var/lib/tidegate\"", "data-@N@\""),
         ("\"/etc/tidegate/node.", "\"node-@N@."),
         ("\"/etc/tidegate/ca.pem", "\"ca.pem"),
+        // As on an address that is not loopback.
+        ("cluster.epoch = 1\nnode.id", "cluster.epoch = 1\nauth.required = true\nnode.id"),
         ("s/@N@/$n/", "s/@N@/$n/g"),
     ]
     .iter()
@@ -181,7 +183,7 @@ async fn own_certificates() {
     let _nodes = Processes(folder.path());
     let may_repeat = |command: &str| {
         let retryable =
-            ["tidegate cluster verify", "tidegate cluster join", "tidegate doctor", "tidegate cluster token create", "curl -s "];
+            ["tidegate cluster verify", "tidegate cluster join", "tidegate doctor", "tidegate cluster grant-admin", "curl -s "];
         is_read_only(command) || retryable.iter().any(|start| command.starts_with(start))
     };
     let mut variables = Vec::new();

@@ -1,5 +1,6 @@
 //! Tests against clusters of real processes. They run concurrently; `tidegate_harness::permit` limits how many.
 
+mod access;
 mod background_tasks;
 mod backups;
 mod clocks;

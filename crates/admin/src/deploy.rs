@@ -27,7 +27,7 @@ impl Admin {
             && !wanted.trust_anonymous_reports
         {
             caller.require(Some(wanted.product.as_str()))?;
-            crate::rollback::require_authenticated_reports(node, "auto_rollback", &wanted.product).await?;
+            crate::rollback::require_authenticated_reports(node, "auto_rollback", &wanted.product, wanted.public).await?;
         }
         // A rejection uses up the caller's request id.
         let attempts = if request.request_id.is_empty() || request.dry_run { DEPLOY_ATTEMPTS_MAX } else { 1 };

@@ -126,7 +126,7 @@ impl Admin {
         let node = self.authorize_for(caller, Action::ManageProduct, Some(&request.product))?;
         let (product, wanted) = (id("product", &request.product, ProductId::new)?, request.settings.unwrap_or_default());
         if wanted.automatic && !wanted.trust_anonymous_reports {
-            require_authenticated_reports(node, "automatic", &product).await?;
+            require_authenticated_reports(node, "automatic", &product, false).await?;
         }
         let settings = RollbackSettings {
             is_automatic: wanted.automatic,
@@ -139,10 +139,16 @@ impl Admin {
     }
 }
 
-/// Fails early, because a failed gate would only pause the release.
-pub(crate) async fn require_authenticated_reports(node: &Backends, field: &str, product: &ProductId) -> Result<()> {
+/// Fails early, because a failed gate would only pause the release. `opens` says that the request makes the product public.
+pub(crate) async fn require_authenticated_reports(node: &Backends, field: &str, product: &ProductId, opens: bool) -> Result<()> {
     let published = node.replica.read_linearizable().await?;
-    if published.state.trust().products.get(product).is_some_and(|trust| trust.identity >= IdentityMode::Reports) {
+    let guards = &published.state.trust().products;
+    let identity = match published.state.catalog().products().get(product) {
+        Some(stored) if !opens => IdentityMode::in_force(&stored.body, guards),
+        None if !opens && !node.replica.config.are_products_public => IdentityMode::All,
+        Some(_) | None => guards.get(product).map_or(IdentityMode::Off, |trust| trust.identity),
+    };
+    if identity >= IdentityMode::Reports {
         return Ok(());
     }
     let rule = format!(

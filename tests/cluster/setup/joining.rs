@@ -133,7 +133,7 @@ async fn joining_a_product_of_another_issuer_names_the_remedy() {
     let machines = Machines::new().await;
     machines.run(ONE_NODE).await;
     let steps = r"
-        $ echo 1 > f; tidegate deploy f --product app --version 1.0.0 --no-wait > /dev/null 2>&1
+        $ echo 1 > f; tidegate deploy f --product app --version 1.0.0 --public --no-wait > /dev/null 2>&1
         $ tidegate credential add-issuer factory.key --generate --product app > /dev/null 2>&1
         $ start-agent m $(cat agent) --product app --run | grep warning
         warning: service app has no device credential yet: [..]`tidegate credential add-issuer --nodes --product app`[..]

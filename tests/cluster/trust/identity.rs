@@ -136,7 +136,7 @@ async fn an_agent_enrols_through_an_edge_which_guards_its_files_offline_and_no_s
     let (data, log, edge_log) = (data.display(), log.display(), edge_log.display());
     let search = format!(
         "$ cmp f agent.installed && tidegate events tail | grep -q succeeded # retry
-        $ tidegate cluster backup backup && tidegate audit export audit && tidegate export > export && curl -sf $NODE/metrics > metrics
+        $ tidegate cluster backup backup && tidegate audit export audit && tidegate export > export && curl -sf $STATUS/metrics > metrics
         ...
         $ grep -hv -e ----- enrol agent/credential keys/*.key {data}/signing.key > secrets
         $ grep -rlFf secrets backup audit export metrics {data} {log} {edge_log}

@@ -48,6 +48,7 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         form.text("metrics", "Metric limits", "", "Changes that stop the rollout, such as latency_ms=+20%, uptime=-10%.");
     let updater =
         form.select("protocol", "Also serve it to", &choices(Some("The product's updaters"), Updater::ALL.map(Updater::as_str)));
+    let public = form.checkbox("public", "Make the product public: anybody may download it, without a device credential");
     let ask = form.checkbox("ask", "Ask the user before installing");
     let deadline = form.picker("datetime-local", "deadline", "Stop asking at", "", "In your time zone.");
     if !dialog.is_submitted {
@@ -68,6 +69,7 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         draft: !publishes,
         selector: parse_selector(&Vec::from_iter(Some(only_to).filter(|text| !text.is_empty()))).map_err(invalid("to"))?,
         protocols: Updater::parse(&updater).into_iter().collect(),
+        public,
         notes: notes.trim().to_owned(),
         ask,
         deadline: instant(cx, "deadline", &deadline)?,
@@ -101,6 +103,7 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         flag("to", cx.params.get("to")),
         flag("bake", &bake),
         wanted.protocols.iter().map(|updater| flag("protocol", updater.as_str())).collect(),
+        switch("public", wanted.public),
         flag("notes", &wanted.notes),
         switch("ask", wanted.ask),
         wanted.deadline.iter().map(|at| flag("deadline", &at.to_string())).collect(),

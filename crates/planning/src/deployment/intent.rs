@@ -49,6 +49,8 @@ pub struct NewRelease {
     pub id: Option<ReleaseId>,
     /// Protocols to enable on the product.
     pub protocols: BTreeSet<Updater>,
+    /// Make the product public.
+    pub public: bool,
     /// Refuse to add the release to an existing product.
     pub new_product: bool,
     /// Use the defaults of `release create` instead of those of `deploy`.
@@ -94,6 +96,7 @@ impl NewRelease {
             draft: false,
             id: None,
             protocols: BTreeSet::new(),
+            public: false,
             new_product: false,
             manual: false,
             auto_rollback: false,

@@ -2,7 +2,7 @@
 
 use tidegate_machine::built_in;
 use tidegate_model::{
-    AttestationKind, AttestationSpec, Bundle, BundleId, CohortId, Document, Feature, InstallMode, Invalid, Override,
+    Access, AttestationKind, AttestationSpec, Bundle, BundleId, CohortId, Document, Feature, InstallMode, Invalid, Override,
     OverrideTarget, Product, ReleaseId, ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Updater, VersionText, updater,
     withdrawal,
 };
@@ -94,9 +94,10 @@ impl<'a> Request<'a> {
         product
     }
 
-    /// The product, if it gains protocols or this feature.
+    /// The product, if it gains protocols or this feature, or becomes public.
     pub fn product_update(&self, feature: Option<Feature>) -> Option<Document> {
         let (before, mut product) = (self.product_before(), self.product_after());
+        product.access = self.wanted.public.then_some(Access::Public).or(product.access);
         feature.into_iter().for_each(|feature| product.set(feature, true));
         if product == before {
             return None;

@@ -281,6 +281,7 @@ fn an_intent_survives_the_wire() {
         id: ReleaseId::new("r1").ok(),
         protocols: [Protocol::Ddi.into()].into(),
         new_product: true,
+        public: true,
         manual: true,
         ..to("1.0.0", "test")
     };

@@ -5847,6 +5847,9 @@ pub struct NewRelease {
     /// Give each board of the artifacts a release of its own, even if one would do. A request has at most 100 boards.
     #[prost(bool, tag = "27")]
     pub per_board: bool,
+    /// Make the product public: anybody may check, report and download. Otherwise a new product needs a device credential.
+    #[prost(bool, tag = "35")]
+    pub public: bool,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]

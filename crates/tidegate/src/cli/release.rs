@@ -77,6 +77,9 @@ pub struct Offer {
     /// Also enable the protocol of another updater on the product (repeatable); ddi is that of hawkBit
     #[arg(long = "protocol", value_name = "NAME", value_delimiter = ',', value_parser = protocol())]
     pub protocols: Vec<Updater>,
+    /// Let anybody check, report and download; otherwise a new product needs a device credential
+    #[arg(long)]
+    pub public: bool,
     /// Release notes for users, or @FILE to read them
     #[arg(long, value_name = "TEXT")]
     pub notes: Option<String>,

@@ -90,6 +90,7 @@ pub async fn create(
     }
     let mut wanted = wanted(arguments, version, &target, &contents)?;
     wanted.protocols = protocols::to_enable(client, &target, &arguments.offer.protocols, inputs).await?;
+    wanted.public = arguments.offer.public;
     if wanted.cohort.is_none() {
         wanted.cohort = protocols::cohort_of_channel(client, &target, inputs).await?;
     }

@@ -584,12 +584,13 @@ async fn a_mistyped_device_or_release_is_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_freeze_replaces_no_other() {
     let site = Site::start("").await;
-    for flags in ["--until 2100-01-03 --reason audit", "--until 2100-01-01", "--reason outage"] {
+    for flags in ["--until 2100-01-03 --reason audit", "--until 2100-01-01", "--reason outage", "--reason outage"] {
         site.run(&format!("freeze app {flags}"), 0).await;
     }
     for (id, terms) in [("", &["2100-01-03", "audit"][..]), (".2", &["2100-01-01"]), (".3", &["outage"])] {
         assert_has(&site.run(&format!("get hold freeze:app{id}"), 0).await.0, terms);
     }
+    assert!(!site.run("get hold", 0).await.0.contains("freeze:app.4"), "a repeated freeze writes nothing");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,9 @@
 //! `freeze` and `unfreeze`.
 
 use tidegate_client::{Client, Run};
-use tidegate_model::{CohortId, Command, Delete, Document, Hold, HoldSpec, ObjectKind, ObjectRef, Product, ProductId, Spec};
+use tidegate_model::{
+    CohortId, Command, Delete, Document, Hold, HoldSpec, ObjectBody as _, ObjectKind, ObjectRef, Product, ProductId, Spec,
+};
 use tidegate_planning::holds;
 use tidegate_planning::local_time::Zone;
 use tidegate_planning::unfreeze::{self, Unfreeze};
@@ -14,16 +16,32 @@ use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{flags, lookup, time};
 
+/// Attempts to write a freeze while others are written. After the last, the command fails with the conflict.
+const ATTEMPTS_MAX: u32 = 5;
+
 pub async fn freeze(client: &Client, output: Output, Freeze { scope, until, reason }: &Freeze) -> Outcome {
     let ((product, cohort), now) = (resolve(client, scope).await?, time::now());
     let until =
         until.as_ref().map(|text| Zone::default().parse("until", text, now)).transpose().map_err(Failure::flag("--until"))?;
-    let (catalog, _) = lookup::catalog(client, &product).await?;
-    let spec = holds::freeze(&catalog, &product, cohort, until, now).map_err(Failure::flag("--until"))?;
-    let spec = Spec::Hold(HoldSpec { reason: reason.clone().unwrap_or_default(), ..spec });
-    let written =
-        client.apply(&[Document { spec, expected_version: None }], &request_id(client, &scope.request)?, Run::Commit).await?;
-    apply::report(output, &written, false);
+    let (mut id, mut attempt) = (request_id(client, &scope.request)?, 1);
+    loop {
+        let (catalog, _) = lookup::catalog(client, &product).await?;
+        let spec = holds::freeze(&catalog, &product, cohort.clone(), until, now).map_err(Failure::flag("--until"))?;
+        let spec = HoldSpec { reason: reason.clone().unwrap_or_default(), ..spec };
+        // A repeated command writes nothing.
+        let is_same =
+            |hold: &Hold| hold.is_in_force(now) && HoldSpec { id: spec.id.clone(), from: None, ..hold.wanted() } == spec;
+        let same = catalog.holds_without_automatic_backoffs().find(|hold| is_same(hold)).map(Hold::wanted);
+        let (spec, run, own_id) = same.map_or((spec, Run::Commit, id), |same| (same, Run::Dry, client.request_id()));
+        let expected_version = Some(catalog.holds().get(&spec.id).map_or(0, |stored| stored.version));
+        match client.apply(&[Document { spec: Spec::Hold(spec), expected_version }], &own_id, run).await {
+            // Another freeze has taken the ID.
+            Err(error) if attempt < ATTEMPTS_MAX && matches!(error.code(), "CONFLICT" | "ALREADY_EXISTS") => {
+                (id, attempt) = (client.request_id(), attempt + 1);
+            }
+            result => break apply::report(output, &result?, run == Run::Dry),
+        }
+    }
     let what = scope.cohort.iter().fold(product.to_string(), |product, cohort| format!("cohort {cohort} of {product}"));
     note(format!(
         "{what} is frozen until {}",

@@ -54,12 +54,6 @@ pub(crate) async fn run(replica: Arc<Replica>) {
 }
 
 impl Replica {
-    /// The cluster version under which the next write applies.
-    #[must_use]
-    pub fn write_version(&self) -> u32 {
-        self.config.supported_version
-    }
-
     fn has_current_version(&self) -> bool {
         self.snapshots.peek().state.settings().cluster_version >= self.config.supported_version
     }

@@ -88,9 +88,9 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
 }
 
 async fn until_alarm_clears(cluster: &Cluster, victim: usize) {
-    let device = Mutex::new(cluster.monitor(victim));
+    let device = Mutex::new(cluster.device(victim));
     wait::until("the alarm is cleared and the node is fresh", TIMEOUT, || async {
-        let page = device.lock().await.get("/v1/status", TIMEOUT).await.ok()?.body;
+        let page = cluster.monitor(victim).get("/v1/status", TIMEOUT).await.ok()?.body;
         // Resetting the clock drops the proof of freshness, and the next one can come after the alarm has cleared.
         let check = device.lock().await.check(&fleet::request("dev-1"), TIMEOUT).await.ok()?.body;
         (!page.to_string().contains("the wall clock is") && check["reason"] == "OFFER_LATEST").then_some(())

@@ -7,7 +7,7 @@ use crate::exit::Outcome;
 use crate::{contexts, output};
 
 /// These, and their subcommands, do not talk to a cluster as a user, or choose the context themselves.
-const WITHOUT_CONTEXT: &str = "dev, serve, edge, agent, config, init, join, context, login, test, simulate, explain, version, \
+const WITHOUT_CONTEXT: &str = "dev, serve, edge, agent, config, init, join, context, login, test, simulate, explain, \
     completions, man, credential issue, trust sign-root, cluster token secret, cluster restore, cluster recover, \
     cluster grant-admin";
 /// The last words of commands that only read. Any other command may write.

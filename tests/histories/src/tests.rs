@@ -2,7 +2,7 @@
 
 use crate::Sweep;
 use crate::fault::Fault;
-use crate::history::History;
+use crate::history::{Build, Env, Feature, History, Quality, Ring, Step};
 use crate::oracle::Property;
 use crate::publishing::Way;
 
@@ -26,13 +26,34 @@ fn sweep_half(first: u64) {
     {
         assert!(coverage.operations.contains_key(operation), "no history has a successful {operation}");
     }
-    for refusal in
-        ["refuse a failed version", "refuse an unfinished source", "refuse to miss an environment", "refuse to supersede"]
-    {
-        assert!(coverage.operations.contains_key(refusal), "no history has to {refusal}");
-    }
+    assert!(coverage.operations.contains_key("refuse an unfinished source"), "no history promotes too early");
     for way in Way::ALL {
         assert!(coverage.operations.contains_key(way.name()), "no history offers anything by {way:?}");
+    }
+}
+
+/// Random histories rarely take the several steps that lead to these.
+#[test]
+fn a_failed_version_and_a_command_beyond_its_environment_are_refused() {
+    let deploy =
+        |to, quality, supersede| Step::Deploy { ring: Ring::Stable, to, build: Build { quality, has_arm_file: true }, supersede };
+    let (test, prod, wait) = (Some(Env::Test), Some(Env::Prod), Step::Wait(24));
+    let failed_in_test = [deploy(prod, Quality::Good, false), wait, deploy(test, Quality::RollsBack, false), wait];
+    for (refusal, steps) in [
+        ("refuse a failed version", [&failed_in_test[..], &[Step::Widen(prod)]].concat()),
+        ("refuse to miss an environment", [&failed_in_test[..], &[deploy(None, Quality::Good, false)]].concat()),
+        (
+            "refuse to supersede",
+            vec![deploy(test, Quality::Good, false), wait, Step::Widen(prod), deploy(prod, Quality::Good, true)],
+        ),
+    ] {
+        let (record, verdict) =
+            crate::world::play(&History { seed: 1, features: [Feature::Environments].into(), devices: 30, steps }, None);
+        assert!(
+            verdict.is_ok() && record.operations.contains(refusal),
+            "{refusal}: {verdict:?}\n{}",
+            record.transcript.join("\n")
+        );
     }
 }
 

@@ -82,7 +82,5 @@ named_enum! {
         MissingForProtocol = "MISSING_FOR_PROTOCOL",
         /// The latest rollout is superseded, because too many earlier ones are in progress.
         TooManyRollouts = "TOO_MANY_ROLLOUTS",
-        /// A manifest omits or turns off a product setting that stays on.
-        SettingKept = "SETTING_KEPT",
     }
 }

@@ -20,7 +20,6 @@ use crate::follows;
 use crate::index::cohort_of;
 use crate::limits;
 use crate::rejection::{Cause, FieldError};
-use crate::settings::SAFE_DEFAULTS;
 
 /// A document being applied.
 struct Item<'a> {
@@ -86,13 +85,6 @@ fn write(edit: &mut Edit, documents: &[Document], origin: Origin) -> Result<(), 
     items.iter().for_each(|item| disable_copies(edit, item, &explicit));
     for item in items.iter().filter(|item| !item.is_unchanged(edit)).collect::<Vec<_>>() {
         kinds::warn(edit, item.spec, &item.name);
-    }
-    for item in &items {
-        if let Spec::Product(product) = item.spec
-            && edit.settings.cluster_version < SAFE_DEFAULTS
-        {
-            kinds::product::warn_of_kept_settings(edit, product);
-        }
     }
     Ok(())
 }

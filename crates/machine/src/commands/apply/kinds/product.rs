@@ -68,16 +68,6 @@ pub(in crate::commands::apply) fn with_stored_features(edit: &Edit, wanted: &Pro
     product
 }
 
-/// The warning of entries below [`SAFE_DEFAULTS`] about the settings that stay on although `wanted` lacks them.
-pub(in crate::commands::apply) fn warn_of_kept_settings(edit: &mut Edit, wanted: &Product) {
-    for (feature, setting) in [(Feature::NaturalVersions, "version_scheme: natural"), (Feature::Boards, "per_board: true")] {
-        if !wanted.has(feature) && edit.product(&wanted.id).is_some_and(|stored| stored.body.has(feature)) {
-            let text = format!("product {} keeps `{setting}`, which a manifest cannot unset; add it there", wanted.id);
-            edit.warn(WarningCode::SettingKept, wanted.reference(), text);
-        }
-    }
-}
-
 /// Whether both schemes order the product's versions alike, and each requirement accepts the same ones.
 fn keeps_order(edit: &Edit, product: &ObjectRef, [old, new]: [Scheme; 2]) -> bool {
     let (mut texts, mut requirements) = (BTreeSet::new(), BTreeSet::new());

@@ -174,7 +174,7 @@ async fn own_certificates() {
         ("\"/etc/tidegate/node.", "\"node-@N@."),
         ("\"/etc/tidegate/ca.pem", "\"ca.pem"),
         // As on an address that is not loopback.
-        ("cluster.epoch = 1\nnode.id", "cluster.epoch = 1\nauth.required = true\nnode.id"),
+        ("\n\n[tls]", "\nauth.required = true\n[tls]"),
         ("s/@N@/$n/", "s/@N@/$n/g"),
     ]
     .iter()

@@ -49,7 +49,9 @@ async fn observing_counts_unproven_reports_and_the_next_mode_discards_them() {
             .flat_map(|address| ["d1", "d2", "forged", ""].map(|file| (address, file)))
         {
             responds(&cluster, address, file, "OFFER_LATEST").await;
-            let events = json!([{"event_id": format!("{mode} {address} {file}"), "product": "app", "device": "d1", "release": "r2", "kind": "downloading"}]);
+            // `d1` has shown a credential, so only another key can count without one.
+            let key = if mode == "observe" && file != "d1" { "d3" } else { "d1" };
+            let events = json!([{"event_id": format!("{mode} {address} {file}"), "product": "app", "device": key, "release": "r2", "kind": "downloading"}]);
             let response = device(&cluster, address, file).report(&events, TIMEOUT).await.expect("it responds").body;
             assert_eq!(response["accepted"], u8::from(mode == "observe" || file == "d1"), "{events}: {response}");
         }

@@ -197,7 +197,8 @@ impl Cluster {
         devices: impl Iterator<Item = &'d Device>,
     ) -> Vec<(&'d Device, Response)> {
         let complete = Transition { reason: Some("test".to_owned()), ..Transition::new(release.clone(), Verb::Complete) };
-        let (mut copy, entry) = (self.state.clone(), self.entry(CONTROLLER, Command::Transition(complete)));
+        let complete = tidegate_machine::known_failure::acknowledged(Command::Transition(complete));
+        let (mut copy, entry) = (self.state.clone(), self.entry(CONTROLLER, complete));
         let (_, changes) = tidegate_machine::preview(&mut copy, &entry).expect("the rollout is active");
         let snapshot = compile(&self.snapshot, copy.catalog(), &changes, self.stamp());
         devices.map(|device| (device, Server::healthy(&snapshot).respond(device, self.now))).collect()

@@ -42,6 +42,8 @@ async fn a_certificate_proves_its_own_device_directly_or_through_a_trusted_proxy
         $ echo "kind: device|id: pump-1|product: app|token_sha256: '$(printf secret | sha256sum | cut -c-64)'" | tr '|' '\n' > device.yaml
         $ tidegate apply -f device.yaml > /dev/null 2>&1; sh check -H 'Authorization: Bearer secret'
         200
+        $ tidegate device list --known --product app -o yaml | grep -c 'tidegate.issuer.*token' # retry
+        1
         $ tidegate credential revoke --product app --device pump-1 > /dev/null 2>&1
         $ sh check --cert pump-1.pem; sh check -H 'Authorization: Bearer secret' # retry
         401
@@ -53,7 +55,7 @@ async fn a_certificate_proves_its_own_device_directly_or_through_a_trusted_proxy
         node 2 refuses the device certificates
         $ tidegate cluster token create ci --role operate --secret-file ci > /dev/null 2>&1; tidegate --token-file ci credential revoke --product app --issuer factory.crt
         ...
-        warning: this refuses 2 of 2 known devices, which use a credential of this issuer
+        warning: this refuses 1 of 2 known devices, which use a credential of this issuer
         error: FORBIDDEN: [..]
         ..."#,
         service("m")

@@ -68,7 +68,9 @@ impl Cluster {
     /// How many devices can take the release now, according to a dry run; `None` if that is rejected.
     pub fn preview(&mut self, intent: &Intent, plan: &Plan) -> Option<u64> {
         let mut after = self.state.clone();
-        tidegate_machine::preview(&mut after, &self.entry(OPERATOR, plan.command.clone()?)).ok()?;
+        // The operator insists on a failed version.
+        let command = tidegate_machine::known_failure::acknowledged(plan.command.clone()?);
+        tidegate_machine::preview(&mut after, &self.entry(OPERATOR, command)).ok()?;
         let mut counter = Counter::new(intent, plan, after.catalog(), self.now)?;
         for device in self.known_devices(after.catalog()) {
             if device.is_registered || self.fault != Some(Fault::PreviewOmitsUnregistered) {

@@ -204,6 +204,7 @@ async fn a_signed_deploy_creates_its_product() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_timestamp_is_renewed_after_a_day() {
     let mut cluster = Cluster::start_build(1, "", Build::Commanded).await;
+    cluster.apply("{kind: product, id: app}").await;
     run(
         &cluster,
         "$ tidegate trust init --product app --keys keys\n...\n$ curl -sfo first $NODE/v1/tuf/app/timestamp.json # retry",

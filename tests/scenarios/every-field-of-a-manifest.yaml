@@ -26,7 +26,7 @@ steps:
   - expect_object: {kind: bundle, id: b0, requires: null}
   - expect_object: {kind: bundle, id: b0, requires: {}}
   - expect_object: {kind: product, id: p2, version_scheme: dotted, retry: {limit: 3, backoff: 1d}, max_staleness: 10s, poll_interval: 300s, trusted_keys: [k], required_attestations: [qa], client_phased: true, active_window: 120h, default_cohort: stable, allow_unregistered: true}
-  - expect_object: {kind: product, id: os, active_window: 30d, client_phased: false, retry: null, trusted_keys: [], required_attestations: [], version_scheme: semver}
+  - expect_object: {kind: product, id: os, active_window: 30d, client_phased: false, retry: null, trusted_keys: [], required_attestations: [], version_scheme: natural}
   - expect_object: {kind: policy, id: r1, trigger: {at: "2026-01-02T01:00:00+01:00"}, on_gate_fail: withdraw, stages: [{name: a, selector: {attributes: {env: [int]}, tags: {all_of: [x]}, devices: [d]}, exposure: {ramp: {linear: {from: 0, duration: 2d}}}, gate: {bake: 120m, min_sample: 100, max_failure_percent: 2, max_failures: 50, min_success_percent: 90, approvals: 1}}, {name: b, exposure: {ramp: {apple: true}}}, {name: c, exposure: {ramp: {groups: 7, interval: 24h}}}, {name: d, exposure: {ramp: {steps: [[0h, 1], [24h, 2]]}}}]}
   - expect_object: {kind: policy, release: r1, trigger: {at: "2026-01-02T00:00:00Z"}}
   - expect_object: {kind: override, id: o, devices: [a, z], force: true, allow_downgrade: false, starts_at: "2026-01-01T00:00:00Z", ends_at: "2026-03-01T00:00:00Z"}

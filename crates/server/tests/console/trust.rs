@@ -11,7 +11,7 @@ use super::{apply, outcome, start_rollout};
 async fn no_page_shows_another_product() {
     let (cluster, mut root) = start_rollout().await;
     cluster.clients[0].record(vec![outcome("d1", "ZEBRA")]).await.unwrap();
-    apply(&mut root, "{kind: product, id: kite}").await;
+    apply(&mut root, "{kind: product, id: kite, allow_unregistered: false}").await;
     cluster.grant("root", Role::Admin, TokenTerms::default()).await;
     cluster
         .grant("kite", Role::Admin, TokenTerms { products: [ProductId::new("kite").unwrap()].into(), ..TokenTerms::default() })

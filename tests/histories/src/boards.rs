@@ -104,7 +104,13 @@ fn play(seed: u64) -> BTreeSet<&'static str> {
 impl World {
     fn request(&mut self, command: Command) {
         let before = Vec::from_iter(self.fleet.iter().map(|device| self.cluster.probe(device)));
-        let Err(rejection) = self.cluster.write(OPERATOR, command) else { return };
+        let mut result = self.cluster.write(OPERATOR, command.clone());
+        // Another board of the version has failed, and the operator insists.
+        if result.as_ref().is_err_and(|rejection| rejection.code == Code::GateNotAcknowledged) {
+            assert!(self.releases.iter().any(|it| it.is_broken || it.is_rolled_back), "{result:?}");
+            result = self.cluster.write(OPERATOR, tidegate_machine::known_failure::acknowledged(command));
+        }
+        let Err(rejection) = result else { return };
         assert_eq!(rejection.code, Code::ReviewRequired, "{rejection:?}");
         for (device, before) in self.fleet.iter().zip(before).filter(|(_, before)| before.offer().is_none()) {
             assert_eq!(self.cluster.probe(device).offer(), before.offer(), "{} before the approval", device.key);

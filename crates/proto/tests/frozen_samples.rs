@@ -117,6 +117,16 @@ fn entries_of_the_first_format_are_read() {
 }
 
 #[test]
+fn entries_of_the_second_format_are_read() {
+    let messages = frozen("entries-v2", || made(commands::entry(), |entry| encode_entry(0, entry)));
+    assert_eq!(messages.len(), SAMPLES);
+    for bytes in messages {
+        assert_eq!(storage::EntryEnvelope::decode(bytes.as_slice()).unwrap().min_reader, 2);
+        assert_eq!(encode_entry(0, &decode_entry(0, &bytes).unwrap()), bytes);
+    }
+}
+
+#[test]
 fn operations_are_read() {
     let statuses = [OperationStatus::Started, OperationStatus::Done, OperationStatus::Failed("NO_MEMBER".to_owned())];
     let operations = statuses.map(|status| Operation {

@@ -9,13 +9,18 @@ use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_model::ProposalState;
 use tidegate_platform::Platform;
 use tidegate_server::Node;
+use tidegate_server::new_epoch::{self, Options};
 use tokio::time::Instant;
 
-use crate::nodes::{DEADLINE, config, ready, until};
+use crate::nodes::{DEADLINE, config, free_port, ready, until};
 use crate::released::{platform_at, request};
 
 /// The devices that get another answer than from 982a3aa7, with its reason and offer.
-const CHANGED: [(&str, &str, Option<&str>); 0] = [];
+const CHANGED: [(&str, &str, Option<&str>); 1] = [
+    // Its record names only a region, so the environment that it reports counts.
+    ("recorded-0", "OFFER_LATEST", Some("web-test-3.0.0")),
+];
+const WITH_SNAPSHOTS: &[u8] = include_bytes!("../../../tests/compat/cluster/snapshot-982a3aa7.tar.gz");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_without_snapshots_replays_its_unequal_logs() {
@@ -24,12 +29,40 @@ async fn a_cluster_without_snapshots_replays_its_unequal_logs() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_with_snapshots_replays_its_unequal_tails() {
-    check(include_bytes!("../../../tests/compat/cluster/snapshot-982a3aa7.tar.gz"), "127.82.2").await;
+    check(WITH_SNAPSHOTS, "127.82.2").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_restores_with_its_files_and_offers_nothing_until_it_is_reviewed() {
+    let dir = unpack(WITH_SNAPSHOTS);
+    let read = |name| std::fs::read_to_string(dir.path().join(name)).unwrap();
+    let platform = platform_at(read("time-ms").parse().unwrap());
+    let [device, admin] = [free_port(), free_port()].map(|port| format!("127.0.0.1:{port}"));
+    let settings = [("cluster.name", "test"), ("cluster.epoch", "2"), ("listen.device", &device), ("listen.admin", &admin)];
+    let config = config(1, &dir.path().join("restored"), free_port(), &settings);
+    let restored = new_epoch::restore(&config, &platform, &dir.path().join("cluster.backup"), Options::default()).unwrap();
+    assert_eq!((restored.source.catalog().products().len(), restored.files_missing.len()), (8, 0));
+
+    let node = Node::start(config, platform).await.unwrap();
+    let version = || node.services().replica.published().unwrap().state.settings().cluster_version;
+    ready(&node).await;
+    until("the raise", || version() == CLUSTER_VERSION_MAX).await;
+    // A rollback continues during a freeze.
+    for recorded in expected_offers(&read("offers.jsonl")).iter().filter(|it| it["reason"] != "OFFER_REVERT") {
+        let (status, answer) = request(&node, "/v1/check", Some(recorded["request"].clone())).await;
+        assert_eq!((status, &answer["eligible"]), (200, &json!(false)), "{recorded}: {answer}");
+    }
+    node.shutdown().await;
+}
+
+fn unpack(sample: &[u8]) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    tar::Archive::new(flate2::read::GzDecoder::new(sample)).unpack(dir.path()).unwrap();
+    dir
 }
 
 async fn check(sample: &[u8], network: &str) {
-    let dir = tempfile::tempdir().unwrap();
-    tar::Archive::new(flate2::read::GzDecoder::new(sample)).unpack(dir.path()).unwrap();
+    let dir = unpack(sample);
     let read = |name| std::fs::read_to_string(dir.path().join(name)).unwrap();
     let platform = platform_at(read("time-ms").parse().unwrap());
     let expected = expected_offers(&read("offers.jsonl"));

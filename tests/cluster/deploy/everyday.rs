@@ -183,6 +183,7 @@ async fn resume_names_the_boards_that_stay_paused() {
     for (version, board) in [("2.0.0", "pi"), ("2.0.0", "gw"), ("3.0.0", "gw")] {
         site.run(&format!("deploy {},board={board} --product app --version {version} --no-wait", file.display()), 0).await;
     }
+    site.run("pause app --version 2.0.0 --board gw", 0).await;
     site.run("pause app --version 2.0.0", 0).await;
     assert_has(&site.run("pause app --version 2.0.0", 0).await.1, &["nothing was changed"]);
     assert_has(&site.run("resume app", 0).await.1, &["these stay paused: app-2.0.0"]);
@@ -292,7 +293,7 @@ async fn a_rollback_to_a_version_takes_the_boards_that_lack_a_hotfix_too() {
     for _ in 0..2 {
         assert_eq!(withdrawn("--to 2.0.0").await, ["app-3.0.0:gw", "app-3.0.1:pi"]);
     }
-    assert_eq!(site.run("pause app", 0).await.1.matches("tidegate pause").count(), 1);
+    assert_eq!(site.run("pause app", 0).await.1.matches("to interrupt it: tidegate pause").count(), 1);
     site.run("pause app --cohort stable --version 2.0.0", 0).await;
     assert!(!site.run("rollback app --to 2.0.0", 1).await.1.contains("\\n"));
     assert_has(&site.run("resume app", 0).await.1, &["resumed 3 rollouts"]);
@@ -588,7 +589,7 @@ async fn a_freeze_replaces_no_other() {
         site.run(&format!("freeze app {flags}"), 0).await;
     }
     for (id, terms) in [("", &["2100-01-03", "audit"][..]), (".2", &["2100-01-01"]), (".3", &["outage"])] {
-        assert_has(&site.run(&format!("get hold freeze:app{id}"), 0).await.0, terms);
+        assert_has(&site.run(&format!("get hold freeze:app{id} -o yaml"), 0).await.0, terms);
     }
     assert!(!site.run("get hold", 0).await.0.contains("freeze:app.4"), "a repeated freeze writes nothing");
 }
@@ -645,7 +646,7 @@ async fn a_record_keeps_the_reported_environment() {
     let check = json!({"product": "app", "device": "d1", "attributes": {"env": "test"}});
     site.cluster.device(0).check(&check, TIMEOUT).await.expect("it responds");
     let is_in_test =
-        || async { site.run("device list --known --product app --cohort test", 0).await.0.contains("d1").then_some(()) };
+        || async { site.run("device list --known --product app --where cohort=test", 0).await.0.contains("d1").then_some(()) };
     wait::until("the device is in the cohort of its environment", TIMEOUT, is_in_test).await;
 }
 

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_eligibility::copies;
 use tidegate_machine::environments;
-use tidegate_machine::rollback::last_healthy;
-use tidegate_model::{Catalog, Invalid, Release, ReleaseId, RolloutState, StageState, board, continuous};
+use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, board, continuous};
 
 use super::Selection;
 
@@ -14,7 +13,7 @@ use super::Selection;
 pub struct Pause<'c> {
     /// Those that it stops, or that are stopped already.
     pub releases: Vec<&'c Release>,
-    /// The finished ones that stay on offer, because a rollback of the others leads there.
+    /// The finished ones that stay on offer, because a rollback of the others can lead to their copies.
     pub ways_back: Vec<&'c Release>,
 }
 
@@ -26,12 +25,9 @@ impl Selection {
             return Ok(Pause { releases: named, ways_back: Vec::new() });
         }
         let mut all = Vec::from_iter(self.in_scope(catalog, board, &named));
-        let latest = Vec::from_iter(all.iter().copied().filter(|it| it.next.is_none()));
-        let targets = BTreeSet::from_iter(latest.into_iter().filter_map(|it| way_back(catalog, it)));
+        let earlier = BTreeSet::from_iter(all.iter().copied().filter(|it| it.next.is_some()).map(|it| &it.id));
         all.retain(|it| it.next.is_none() || continuous::has_stages(catalog, it) && !is_finished(it));
-        let is_way_back = |it: &Release| {
-            is_finished(it) && [it.id.clone()].into_iter().chain(copies(catalog, &it.id)).any(|id| targets.contains(&id))
-        };
+        let is_way_back = |it: &Release| is_finished(it) && copies(catalog, &it.id).iter().any(|id| earlier.contains(id));
         let (ways_back, mut releases): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| is_way_back(it));
         // A pause stops the copies of a release too.
         let stopped = BTreeSet::from_iter(releases.iter().flat_map(|it| copies(catalog, &it.id)));
@@ -61,8 +57,4 @@ impl Selection {
 
 fn is_finished(Release { rollout, .. }: &Release) -> bool {
     rollout.was_completed || rollout.stage_state == StageState::Passed
-}
-
-fn way_back<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c ReleaseId> {
-    release.rollout.revert_to.as_ref().or_else(|| Some(&last_healthy(catalog, release)?.id))
 }

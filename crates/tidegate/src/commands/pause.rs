@@ -62,7 +62,7 @@ async fn pause_once(client: &Client, output: Output, which: &Which) -> Outcome {
         note(format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
     }
     for flags in BTreeSet::from_iter(ways_back.iter().map(|it| cohorts::flags(&catalog, it))).difference(&in_effect) {
-        note(format!("the version that a rollback leads to stays on offer; to stop that too: tidegate pause {flags}"));
+        note(format!("the version that a rollback can lead to stays on offer; to stop that too: tidegate pause {flags}"));
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn version(cluster: &Cluster) -> u64 {
     let settings = cluster.run(&["cluster", "settings", "-o", "json"]).await;
-    serde_json::from_str::<serde_json::Value>(&settings).unwrap()["cluster_version"].as_u64().unwrap()
+    serde_json::from_str::<serde_json::Value>(&settings).expect("it is JSON")["cluster_version"].as_u64().expect("it is a number")
 }
 
 /// Stops a node gracefully and restarts it with another build.

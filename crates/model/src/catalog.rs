@@ -300,8 +300,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::Created;
     use crate::hold::{HoldKind, HoldScope};
-    use crate::object::Created;
     use crate::time::Timestamp;
 
     fn hold(number: u8, version: u64) -> Object {

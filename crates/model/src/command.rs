@@ -4,9 +4,8 @@
 //! a command is legal.
 
 use crate::{
-    CohortId, ControllerStep, DeviceKey, Digest, FleetLimitsChange, Manifest, ObjectRef, Ppm, Principal, ProductId,
-    PruneReleases, ReleaseId, RequestId, RetentionChange, Role, Rollback, RollbackSettingsChange, Salt, Spec, Timestamp,
-    TrustChange,
+    CohortId, ControllerStep, DeviceKey, Digest, Document, FleetLimitsChange, Manifest, ObjectRef, Ppm, Principal, ProductId,
+    PruneReleases, ReleaseId, RequestId, RetentionChange, Role, Rollback, RollbackSettingsChange, Salt, Timestamp, TrustChange,
 };
 
 /// One entry of the replicated log.
@@ -117,15 +116,6 @@ impl From<CascadeDelete> for Command {
     fn from(delete: CascadeDelete) -> Self {
         Self::CascadeDelete(delete)
     }
-}
-
-/// The desired state of one object, with an optional precondition.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Document {
-    /// The desired state.
-    pub spec: Spec,
-    /// Compare-and-set: absent is unconditional, 0 is "must not exist".
-    pub expected_version: Option<u64>,
 }
 
 /// An operator action on a rollout.

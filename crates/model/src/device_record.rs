@@ -3,9 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::created::Created;
 use crate::device::{Device, DeviceState, is_authoritative};
 use crate::ids::{CohortId, DeviceKey, ProductId};
-use crate::object::{Created, Stored};
+use crate::object::Stored;
 
 /// A stored [`Device`] without its product, in one allocation. Cloning and reading it allocate nothing.
 ///

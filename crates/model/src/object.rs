@@ -6,6 +6,7 @@ use crate::attestation::{Attestation, AttestationSpec};
 use crate::bundle::Bundle;
 use crate::canonical::{encode_fields, encode_variants};
 use crate::cohort::Cohort;
+use crate::created::Created;
 use crate::device::Device;
 use crate::exclusion::Exclusion;
 use crate::hold::{Hold, HoldSpec};
@@ -19,13 +20,13 @@ use crate::product::Product;
 use crate::release::{Release, ReleaseSpec};
 use crate::version::VersionScheme;
 
-/// An object's position in creation order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Created {
-    /// Config version of the log entry that created it.
-    pub config_version: u64,
-    /// Its index within that entry.
-    pub seq: u32,
+/// The desired state of one object, with an optional precondition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Document {
+    /// The desired state.
+    pub spec: Spec,
+    /// Compare-and-set: absent is unconditional, 0 is "must not exist".
+    pub expected_version: Option<u64>,
 }
 
 /// An object as it is stored.

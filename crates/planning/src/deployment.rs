@@ -5,6 +5,7 @@
 
 mod boards;
 mod bundle;
+mod environments;
 mod existing;
 mod intent;
 mod new;
@@ -101,7 +102,7 @@ pub fn plan(intent: &Intent, cx: &Context<'_>) -> Result<Plan, Refusal> {
     match intent {
         Intent::Release(wanted) => {
             let plan = boards::plan(wanted, cx)?;
-            crate::environments::require_all_reached(wanted, &plan, cx)?;
+            environments::require_all_reached(wanted, &plan, cx)?;
             Ok(plan)
         }
         Intent::Transition(wanted) => transition::plan(wanted, cx),

@@ -10,7 +10,6 @@ pub mod deployment;
 pub mod diagnosis;
 pub mod diff;
 mod digests;
-mod environments;
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]

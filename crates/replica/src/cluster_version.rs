@@ -121,15 +121,6 @@ impl Replica {
     }
 }
 
-/// Refuses a caller's command that sets the cluster version. A version that no node supports would stop them all.
-pub(crate) fn check_not_set(command: &Command) -> Result<()> {
-    let version = |part: &Command| if let Command::Settings(change) = part { change.cluster_version } else { None };
-    let refusal = |version: u32| {
-        RequestError::field("cluster_version", version.to_string(), "must not be set: the cluster raises it by itself")
-    };
-    command.parts().iter().find_map(version).map_or(Ok(()), |version| Err(refusal(version)))
-}
-
 #[cfg(test)]
 mod tests {
     use tidegate_consensus::{Member, Role};
@@ -189,12 +180,5 @@ mod tests {
         ] {
             assert_eq!(step(others), expected, "{others:?}");
         }
-    }
-
-    #[test]
-    fn callers_cannot_set_the_version() {
-        let set = |cluster_version| Command::Settings(SettingsChange { cluster_version, ..SettingsChange::default() });
-        assert!(check_not_set(&set(None)).is_ok());
-        assert!(check_not_set(&set(Some(10))).is_err() && check_not_set(&Command::Batch(vec![set(Some(9))])).is_err());
     }
 }

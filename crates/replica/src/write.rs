@@ -22,7 +22,7 @@ use crate::limits::{LEADER_TIMEOUT, OWN_WRITE_TIMEOUT, WRITE_ATTEMPTS_MAX, WRITE
 use crate::peer::invalid;
 use crate::published::Published;
 use crate::replica::Replica;
-use crate::{authorship, cluster_version, codec, selectors, windows};
+use crate::{authorship, codec, selectors, windows};
 
 /// An authorized write.
 #[derive(Clone, Debug)]
@@ -335,8 +335,17 @@ fn encode(entry: &Entry) -> Result<Bytes> {
 
 /// Rejects what the state machine would accept, but must not get.
 fn validate(command: &Command) -> Result<()> {
-    cluster_version::check_not_set(command)?;
+    check_version_not_set(command)?;
     windows::rejection(command).map_or(Ok(()), |rejection| Err(RequestError::Rejected(Box::new(rejection))))
+}
+
+/// Refuses a caller's command that sets the cluster version. A version that no node supports would stop them all.
+fn check_version_not_set(command: &Command) -> Result<()> {
+    let version = |part: &Command| if let Command::Settings(change) = part { change.cluster_version } else { None };
+    let refusal = |version: u32| {
+        RequestError::field("cluster_version", version.to_string(), "must not be set: the cluster raises it by itself")
+    };
+    command.parts().iter().find_map(version).map_or(Ok(()), |version| Err(refusal(version)))
 }
 
 /// Why an attempt has no result.
@@ -365,5 +374,19 @@ fn outcome(result: types::Result) -> Result<types::Outcome> {
         Some(types::result::Kind::Rejection(rejection)) => Err(RequestError::Rejected(Box::new(rejection))),
         // Only a poisoned state machine returns an empty result.
         None => Err(RequestError::NotReady),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidegate_model::SettingsChange;
+
+    use super::*;
+
+    #[test]
+    fn callers_cannot_set_the_cluster_version() {
+        let set = |cluster_version| Command::Settings(SettingsChange { cluster_version, ..SettingsChange::default() });
+        assert!(validate(&set(None)).is_ok());
+        assert!(validate(&set(Some(10))).is_err() && validate(&Command::Batch(vec![set(Some(9))])).is_err());
     }
 }

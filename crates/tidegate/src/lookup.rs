@@ -22,7 +22,7 @@ pub async fn get<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outco
 
 /// When each device was revoked. Empty if the token may not read that.
 pub async fn revoked_devices(client: &Client, product: &ProductId) -> BTreeMap<String, Timestamp> {
-    let guards = client.trust(Some(product), false).await.ok().and_then(|it| crate::commands::trust::status::table(&it).ok());
+    let guards = client.trust(Some(product), false).await.ok().and_then(|it| trust_table(&it).ok());
     guards.and_then(|guards| Some(guards.get(product)?.revoked_devices.clone())).unwrap_or_default()
 }
 
@@ -91,4 +91,9 @@ pub fn optional<T>(result: Result<T, Error>) -> Outcome<Option<T>> {
 /// Fails unless the object is a `T`.
 pub fn downcast<T: StoredBody>(object: &Object) -> Outcome<&Arc<Stored<T>>> {
     T::of(object).ok_or_else(|| anyhow::anyhow!("the server returned an unexpected kind of object").into())
+}
+
+/// The guards in a response.
+pub fn trust_table(response: &tidegate_client::admin::v1::GetTrustResponse) -> Outcome<tidegate_model::TrustTable> {
+    Ok(response.products.iter().map(|row| row.clone().into_row()).collect::<Result<_, _>>().map_err(anyhow::Error::new)?)
 }

@@ -133,7 +133,7 @@ impl Summary {
     pub(super) fn with_metrics(mut self, catalog: &Catalog, rules: &Rules, sums: &crate::metrics::Sums) -> Self {
         let is_baseline = |id: &str| !*self.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, rules, id));
         self.metrics = sums.findings(&rules.metrics, rules.timing.map(|timing| timing.soak).unwrap_or_default(), is_baseline);
-        self.unreported_metric = crate::metrics::Limit::unreported(&rules.metrics, &self.metrics).map(str::to_owned);
+        self.unreported_metric = crate::metrics::Finding::unreported(&rules.metrics, &self.metrics).map(str::to_owned);
         self.counts.stage.metrics = self.metrics.iter().map(|finding| finding.comparison.verdict).max().unwrap_or_default();
         self
     }

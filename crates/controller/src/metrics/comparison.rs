@@ -193,6 +193,12 @@ fn for_slice(slice: Option<&str>) -> String {
 }
 
 impl Finding {
+    /// The first metric that the policy limits, and on which there is no finding.
+    pub(crate) fn unreported<'a>(limits: &'a [Limit], findings: &[Self]) -> Option<&'a str> {
+        let mut written = limits.iter().filter(|limit| limit.is_written).map(|limit| limit.name.as_str());
+        written.find(|name| findings.iter().all(|finding| finding.comparison.name != *name))
+    }
+
     /// The metric, its slice and its change, if it fails the gate.
     pub(crate) fn failure(&self) -> Option<String> {
         let MetricComparison { name, verdict, updated, before, .. } = &self.comparison;

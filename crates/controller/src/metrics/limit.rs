@@ -3,8 +3,6 @@
 use tidegate_model::Gate;
 use tidegate_model::metrics::{CPU, MEMORY, RESTARTS, UNIT};
 
-use super::Finding;
-
 /// For the agent's metrics under a gate that learns: the tolerated rise in percent, and an offset that hides changes near zero.
 const DEFAULTS: [(&str, i32, f64); 3] = [(MEMORY, 50, 0.0), (CPU, 200, 5.0), (RESTARTS, 200, 1.0)];
 
@@ -16,7 +14,7 @@ pub(crate) struct Limit {
     pub(super) percent: i32,
     offset: f64,
     /// Whether the policy names it. Devices need not report the metrics that have only a default limit.
-    is_written: bool,
+    pub(super) is_written: bool,
 }
 
 impl Limit {
@@ -34,12 +32,6 @@ impl Limit {
             is_written: gate.metrics.contains_key(name),
         };
         defaults.chain(own).map(limit).collect()
-    }
-
-    /// The first metric that the policy limits, and on which there is no finding.
-    pub(crate) fn unreported<'a>(limits: &'a [Self], findings: &[Finding]) -> Option<&'a str> {
-        let mut written = limits.iter().filter(|limit| limit.is_written).map(|limit| limit.name.as_str());
-        written.find(|name| findings.iter().all(|finding| finding.comparison.name != *name))
     }
 
     /// Whether steady growth counts too. Other metrics follow the time of day.

@@ -160,7 +160,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::object::Created;
+    use crate::Created;
 
     /// Devices to put with a revision, or to remove. There are enough for several levels of a map.
     fn edits(count: usize) -> impl Strategy<Value = Vec<(Name, Option<u64>)>> {

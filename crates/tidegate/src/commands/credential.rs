@@ -14,7 +14,7 @@ use tidegate_platform::{OsRandom, Random as _, csv};
 use tidegate_signing::{Claims, SigningKey, parse_public_key};
 
 use super::token::with_secret_file;
-use super::trust::{change_product, lockout, status};
+use super::trust::{change_product, lockout};
 use crate::cli::Output;
 use crate::cli::credential::{Batch, Credential, DeviceKeys};
 use crate::exit::{Failure, Outcome};
@@ -42,7 +42,7 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
         Credential::Share { product, secret_file } => share(&client()?, &product_id(product)?, secret_file).await,
         Credential::Close(Batch { product, batch }) => {
             let (client, id, batch) = (client()?, product_id(product)?, batch_id(batch)?);
-            if !status::table(&client.trust(Some(&id), false).await?)?
+            if !crate::lookup::trust_table(&client.trust(Some(&id), false).await?)?
                 .values()
                 .flat_map(|trust| &trust.enrolments)
                 .any(|token| token.batch == batch)
@@ -136,7 +136,7 @@ async fn for_each<T>(items: impl IntoIterator<Item = T>, change: impl AsyncFn(&T
 async fn products(client: &Client, named: Option<&str>) -> Outcome<Vec<ProductId>> {
     if let Some(name) = named {
         let id = product_id(name)?;
-        let has_guards = status::table(&client.trust(Some(&id), false).await?)?.contains_key(&id);
+        let has_guards = crate::lookup::trust_table(&client.trust(Some(&id), false).await?)?.contains_key(&id);
         if !has_guards && lookup::find::<Product>(client, &ObjectRef::Product(id.clone())).await?.is_none() {
             return Err(Failure::Refused(format!("NOT_FOUND: product {id} does not exist and has no issuer")));
         }
@@ -144,7 +144,7 @@ async fn products(client: &Client, named: Option<&str>) -> Outcome<Vec<ProductId
     }
     let mut products = Vec::new();
     for filter in [Some(product_id(JoinRole::Agent.product_name())?), None] {
-        let table = status::table(&client.trust(filter.as_ref(), false).await?)?;
+        let table = crate::lookup::trust_table(&client.trust(filter.as_ref(), false).await?)?;
         products.extend(table.iter().filter(|(_, trust)| !trust.issuers.is_empty()).map(|(id, _)| id.clone()));
     }
     if products.is_empty() { Err(Failure::usage("no product has an issuer; name one with --product")) } else { Ok(products) }
@@ -217,7 +217,8 @@ fn revocable(flags: &DeviceKeys, product: &ProductId) -> Outcome<BTreeSet<Device
 }
 
 async fn revoke(client: &Client, product: &ProductId, change: ProductChange) -> Outcome {
-    let before = status::table(&client.trust(Some(product), false).await?)?.get(product).cloned().unwrap_or_default();
+    let before =
+        crate::lookup::trust_table(&client.trust(Some(product), false).await?)?.get(product).cloned().unwrap_or_default();
     change_product(client, product.as_str(), change.clone()).await?;
     if let ProductChange::RevokeDevices(keys) = change
         && before.revoked_devices.len() + keys.len() > REVOCATIONS_MAX / 10 * 9

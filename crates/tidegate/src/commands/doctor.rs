@@ -155,7 +155,7 @@ async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
 /// Fails on nodes that are too old to have guards.
 async fn guards(client: &Client, tokens: &[tidegate_client::admin::v1::TokenInfo]) -> Outcome<Vec<Finding>> {
     let (response, products) = (client.trust(None, true).await?, crate::lookup::list(client, ObjectKind::Product, None).await?);
-    let (table, authority) = (super::trust::status::table(&response)?, client.authority().await.unwrap_or_default());
+    let (table, authority) = (crate::lookup::trust_table(&response)?, client.authority().await.unwrap_or_default());
     let mut findings = of_trust(&response, &table, (&products, tokens), time::now());
     // A caller that may not list the tokens still learns about its own.
     let own = response.caller.clone().filter(|_| tokens.is_empty()).map(|grant| (grant.name, grant.terms));

@@ -10,7 +10,6 @@ use tidegate_platform::tls::ca_pin;
 use tidegate_platform::{OsRandom, Random as _};
 use tidegate_signing::JoinToken;
 
-use super::trust::status;
 use crate::cli::Output;
 use crate::cli::setup::JoinToken as Command;
 use crate::exit::{Failure, Outcome};
@@ -124,7 +123,7 @@ async fn list(client: &Client) -> Outcome<Vec<(JoinRole, Enrolment, Option<u64>)
     let mut tokens = Vec::new();
     for role in JoinRole::ALL {
         let response = client.trust(Some(&role.product()), false).await?;
-        for token in status::table(&response)?.values().flat_map(|trust| &trust.enrolments) {
+        for token in crate::lookup::trust_table(&response)?.values().flat_map(|trust| &trust.enrolments) {
             tokens.push((
                 role,
                 token.clone(),

@@ -5,7 +5,6 @@ use std::time::Duration;
 use tidegate_client::Client;
 use tokio::time::Instant;
 
-use super::trust::status;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
@@ -31,7 +30,9 @@ pub async fn rotate_keys(client: &Client, is_root_compromised: bool) -> Outcome 
         return Err(Failure::Refused("CONFLICT: another rotation came first, and kept the root; repeat this command".to_owned()));
     }
     note(format!("the cluster has the keys of generation {generation}; take a backup"));
-    for (product, _) in status::table(&client.trust(None, false).await?)?.iter().filter(|(_, trust)| trust.repository.is_some()) {
+    for (product, _) in
+        crate::lookup::trust_table(&client.trust(None, false).await?)?.iter().filter(|(_, trust)| trust.repository.is_some())
+    {
         note(format!("agents accept the old key until you run: tidegate trust rotate --product {product} --keys DIR"));
     }
     Ok(())

@@ -60,7 +60,7 @@ async fn set(client: &Client, flags: &SetTrust) -> Outcome {
     {
         note(format!("warning: {}; {}", risk.found, risk.advice));
     }
-    let before = client.trust(Some(&id), false).await.ok().and_then(|it| status::table(&it).ok()?.get(&id).cloned());
+    let before = client.trust(Some(&id), false).await.ok().and_then(|it| crate::lookup::trust_table(&it).ok()?.get(&id).cloned());
     let is_so = |it: &ProductTrust| [ProductChange::Review(it.review), ProductChange::Identity(it.identity)].contains(&change);
     if before.as_deref().is_some_and(is_so) {
         // The cluster still decides whether the caller may do this.

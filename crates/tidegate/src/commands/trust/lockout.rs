@@ -36,7 +36,7 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
     let known: u64 = counts.iter().map(|count| count.devices).sum();
     let refused: u64 = counts.iter().filter(|count| is_refused(&count.value)).map(|count| count.devices).sum();
     if let ProductChange::RevokeBatch(batch) = change {
-        let table = super::status::table(&client.trust(Some(product), false).await?)?;
+        let table = crate::lookup::trust_table(&client.trust(Some(product), false).await?)?;
         let enrolled = table.get(product).into_iter().flat_map(|trust| &trust.enrolments).map(|token| token.batch.as_str());
         let batches: BTreeSet<&str> =
             counts.iter().map(|count| &*count.value).filter(|it| !it.is_empty()).chain(enrolled).collect();

@@ -3,7 +3,7 @@
 use tidegate_client::Client;
 use tidegate_client::admin::v1::GetTrustResponse;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Access, ObjectKind, Product, ProductId, ProductTrust, PublicKey, Timestamp, TrustTable};
+use tidegate_model::{Access, ObjectKind, Product, ProductId, ProductTrust, PublicKey, Timestamp};
 use tidegate_tuf::{Root, Targets};
 
 use crate::cli::Output;
@@ -17,7 +17,7 @@ const REVOKED_SHOWN_MAX: usize = 20;
 pub async fn status(client: &Client, output: Output, product: Option<&str>) -> Outcome {
     let product = flags::optional("--product", product, ProductId::new)?;
     let response = client.trust(product.as_ref(), product.is_some()).await?;
-    let (table, switch) = (table(&response)?, |is_on| if is_on { "on" } else { "off" });
+    let (table, switch) = (crate::lookup::trust_table(&response)?, |is_on| if is_on { "on" } else { "off" });
     let products: Vec<Product> = crate::lookup::list(client, ObjectKind::Product, None).await?;
     let access = |id: &ProductId| match products.iter().find(|product| product.id == *id).map(|product| product.access) {
         None => "-",
@@ -62,11 +62,6 @@ pub async fn status(client: &Client, output: Output, product: Option<&str>) -> O
         );
     }
     Ok(())
-}
-
-/// The guards in a response.
-pub fn table(response: &GetTrustResponse) -> Outcome<TrustTable> {
-    Ok(response.products.iter().map(|row| row.clone().into_row()).collect::<Result<_, _>>().map_err(anyhow::Error::new)?)
 }
 
 fn details(product: &ProductId, trust: &ProductTrust, response: &GetTrustResponse) -> Outcome<Vec<String>> {

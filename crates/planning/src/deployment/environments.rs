@@ -3,10 +3,10 @@
 use tidegate_machine::environments::with_cohorts;
 use tidegate_model::{Catalog, Cohort, CohortId, Invalid, Release, RolloutState, board, environment, version_of};
 
-use crate::deployment::{Context, Count, NewRelease, Plan};
+use super::{Context, Count, NewRelease, Plan};
 
 /// Fails if the request is also for devices that the cohort of its plan does not have. One that names a cohort is only for that.
-pub(crate) fn require_all_reached(wanted: &NewRelease, plan: &Plan, cx: &Context<'_>) -> Result<(), Invalid> {
+pub(super) fn require_all_reached(wanted: &NewRelease, plan: &Plan, cx: &Context<'_>) -> Result<(), Invalid> {
     let (catalog, product) = (cx.catalog, &wanted.product);
     let (reached, named) =
         (board::without_board(catalog, product, &plan.cohort), wanted.selector.attributes.get(environment::ATTRIBUTE));

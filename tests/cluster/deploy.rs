@@ -485,8 +485,10 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
             site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds");
         }
     };
+    // Without a gate, `deploy` waits for no outcomes.
+    site.cluster.apply("{kind: cohort, id: stable, product: app, default_policy: {stages: [{name: all}]}}").await;
     for version in ["2.0.0", "3.0.0"] {
-        site.run(&format!("{AT_ONCE} --version {version}"), 0).await;
+        site.run(&format!("deploy FILE --product app --version {version} --no-wait"), 0).await;
         site.run(&format!("rollout complete app-{version} --reason test"), 0).await;
     }
     wait::until("all devices run 3.0.0", TIMEOUT, || async {

@@ -97,7 +97,7 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
         ...
         approved and executed change [..]
         $ tidegate --token-file a rollout withdraw app-2.0.0 --revert 2>&1 | grep offered
-        devices that run it are offered app-1.0.0";
+        Withdrawn; devices that installed it are offered app-1.0.0 as its stages admit them.";
     run(&cluster, steps).await;
 }
 

@@ -178,7 +178,7 @@ async fn the_cluster_is_never_open_and_an_edge_is_no_peer() {
         ...
         $ set-up 1 tidegate init | grep tgj1.edge > edge; set-up 4 $(cat edge) > /dev/null
         $ curl -sf --cacert ca.pem https://10.0.0.4:7400/readyz > /dev/null # retry
-        $ for n in 1 4; do curl -so /dev/null --cacert ca.pem --cert $(grep -rl 'BEGIN PRIVATE' machine-$n/data --include='*.pem') https://10.0.0.1:7600 && echo accepted || echo refused; done
+        $ for cert in machine-1/data/tls/peer.pem $(grep -rl 'BEGIN PRIVATE' machine-4/data --include='*.pem'); do curl -so /dev/null --cacert ca.pem --cert $cert https://10.0.0.1:7600 && echo accepted || echo refused; done
         accepted
         refused
         $ tidegate join-token create edge > edge 2> /dev/null; tidegate join $(cut -d' ' -f3- edge) --address 10.0.0.5 --tls-name 10.0.0.1 --config-dir e --data-dir e

@@ -47,7 +47,7 @@ impl Workload for Actions {
 
     fn manifest(&self) -> String {
         let installed = updaters::release(NAME, "actions-0", device::VERSION, "adopt: completed");
-        updaters::product(NAME) + &installed + &updaters::release(NAME, RELEASE, "1.1.0", "")
+        updaters::unstaged_product(NAME) + &installed + &updaters::release(NAME, RELEASE, "1.1.0", "")
     }
 
     fn start(&self, world: &Arc<World>, clients: &mut JoinSet<()>) {

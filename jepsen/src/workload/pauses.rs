@@ -34,7 +34,7 @@ fn product(number: u64) -> String {
 
 /// A product with its release 0, which the devices run.
 fn product_manifest(id: &str) -> String {
-    updaters::product(id) + &updaters::release(id, &format!("{id}-0"), "1.0.0", "adopt: completed")
+    updaters::unstaged_product(id) + &updaters::release(id, &format!("{id}-0"), "1.0.0", "adopt: completed")
 }
 
 /// A draft with the version `1.number.0`.

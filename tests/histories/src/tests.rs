@@ -161,16 +161,16 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (10, Fault::ResumeSkipsReview, Property::Permissions),
         (61, Fault::RevertMissesSplit, Property::Rollbacks),
         (791, Fault::RollbackMissesMoved, Property::Rollbacks),
-        (19, Fault::RollbackSkipsBroken, Property::Rollbacks),
+        (61, Fault::RollbackSkipsBroken, Property::Rollbacks),
         (3, Fault::QueriesAlwaysHold, Property::Pacing),
         (2, Fault::NoUpdateSlots, Property::Capacity),
         (39, Fault::MetricsAreLost, Property::Pacing),
         (27, Fault::SlotsNeverExpire, Property::Progress),
         (408, Fault::NoWaitlist, Property::Pacing),
-        (245, Fault::GateEndsAtCompletion, Property::LateFailures),
+        (282, Fault::GateEndsAtCompletion, Property::LateFailures),
         (12, Fault::StatusIgnoresDisable, Property::Agreement),
         (1, Fault::PreviewOmitsUnregistered, Property::Agreement),
-        (1, Fault::NoPolicyMeansEverybody, Property::Staging),
+        (13, Fault::NoPolicyMeansEverybody, Property::Staging),
     ] {
         let (_, failures) = Sweep { histories: HISTORIES + 1 - first, first, failures: 1, fault: Some(fault) }.run();
         let found = failures.first().unwrap_or_else(|| panic!("{fault:?} goes unnoticed"));

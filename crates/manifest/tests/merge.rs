@@ -54,7 +54,6 @@ const CASES: &[(&str, &[&str])] = &[
             "version: 1.0.0",
             "version_requirement: '<1.0.0'",
             "required: true",
-            "disabled: true",
             "dead_end: true",
             "requirement: {attributes: {model: [pi]}}",
             "urgency: critical",
@@ -176,6 +175,14 @@ fn an_omitted_field_is_reset_if_apply_has_set_it_and_stays_otherwise() {
         edited.edit(bare);
         assert_eq!(edited.get(bare), start.get(bare), "an editor resets {full}");
     }
+}
+
+#[test]
+fn only_a_manifest_that_says_so_enables_a_release() {
+    let (mut cluster, release) = (Cluster::new(), "kind: release, id: r1, product: p, cohort: c, bundle: b");
+    cluster.apply(&format!("{release}, disabled: true"));
+    assert_eq!(cluster.apply(release), Effect::Unchanged);
+    assert_eq!(cluster.apply(&format!("{release}, disabled: false")), Effect::Changed);
 }
 
 #[test]

@@ -256,7 +256,7 @@ fn a_stale_plan_supersedes_no_later_release() {
 fn an_invalid_request_names_its_field() {
     let cluster = Cluster::with_versions(&[]);
     for (field, wanted) in [
-        ("version", new("two")),
+        ("version", new("")),
         ("artifacts", NewRelease { artifacts: Vec::new(), ..new("1.0.0") }),
         ("artifacts[0].sha256", NewRelease { artifacts: vec![file("z")], ..new("1.0.0") }),
         ("stages", NewRelease { stages: Some("a=10,b=5".to_owned()), ..new("1.0.0") }),

@@ -72,9 +72,8 @@ fn finish(spec: &mut Spec, stored: &Spec, is_omitted: impl Fn(Field) -> bool, no
             let chosen = product.access.filter(|access| *access != Access::PublicByDefault);
             product.access = chosen.or(stored.access.map(|_| Access::Private));
         }
-        // A copy that does not name the field follows its origin.
-        (Spec::Release(release), _) if release.disabled.is_some() && is_omitted(Field::Disabled) => release.disabled = None,
-        (Spec::Release(release), Spec::Release(stored)) => release.disabled = release.disabled.or(stored.disabled.map(|_| false)),
+        // Only `disabled: false` enables a release, and a copy that does not name the field follows its origin.
+        (Spec::Release(release), _) if is_omitted(Field::Disabled) => release.disabled = None,
         (Spec::Hold(hold), Spec::Hold(stored)) => hold.from = hold.from.or(begun(stored.from)),
         (Spec::Override(pin), Spec::Override(stored)) => pin.starts_at = pin.starts_at.or(begun(stored.starts_at)),
         // Only a manifest that names the files completes an upload, because the node checks those that it names.

@@ -14,7 +14,7 @@ use tidegate_model::{
 };
 
 use crate::adaptive::{built_in, play, with_fleet};
-use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, bundle, hold, key, of_env, os, release, release_id, stage, staged};
+use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, bundle, hold, key, os, release, release_id, stage, staged};
 
 const SUPERSEDE: Verb = Verb::Publish { supersede: true, insert_unphased: false };
 
@@ -126,20 +126,25 @@ fn it_skips_a_recalled_version_and_refuses_to_cross_a_migration() {
 
 #[test]
 fn a_superseded_release_is_the_target_only_if_it_was_healthy_for_the_same_devices() {
+    // A release for other environments cannot be superseded at all.
+    let of_site = |name: &str| tidegate_model::Selector {
+        attributes: [("site".to_owned(), [name.to_owned()].into())].into(),
+        ..Default::default()
+    };
     let for_devices = |id, selector| Spec::Policy(staged(id, vec![Stage { selector, ..stage("some", Exposure::All, None) }]));
-    let later = for_devices("r2", of_env("prod"));
+    let later = for_devices("r2", of_site("prod"));
     for (is_paused, selector, target) in
-        [(false, of_env("prod"), "r1"), (true, of_env("prod"), "r0"), (false, of_env("test"), "r0")]
+        [(false, of_site("prod"), "r1"), (true, of_site("prod"), "r0"), (false, of_site("test"), "r0")]
     {
         let mut runner = Runner::new();
         let Spec::Policy(mut first) = for_devices("r1", selector) else { unreachable!() };
-        first.stages.push(Stage { selector: of_env("lab"), ..stage("lab", Exposure::All, None) });
+        first.stages.push(Stage { selector: of_site("lab"), ..stage("lab", Exposure::All, None) });
         runner.apply(vec![Spec::Policy(first), later.clone()]).act("r1", PUBLISH).act("r1", ADVANCE);
         if is_paused {
             runner.act("r1", Verb::Pause);
         }
         assert_eq!(roll_back(runner.act("r2", SUPERSEDE), "r2", None, false).unwrap(), target);
-        assert_eq!(next(&runner, "r2", &[("env", "prod")]), format!("OFFER_REVERT {target}"));
+        assert_eq!(next(&runner, "r2", &[("site", "prod")]), format!("OFFER_REVERT {target}"));
     }
 }
 

@@ -226,7 +226,7 @@ async fn the_api_document_names_every_field_of_every_answer() {
     let gateway = gateway(&fake);
     let document = send(&gateway.for_status(), Method::GET, "/openapi.json", "").await.json();
     let response = post(&gateway, r#"{"product":"os","release":"os-r0","explain":true}"#).await.json();
-    let optional = ["notes", "deadline", "download"].map(str::to_owned);
+    let optional = ["notes", "deadline", "no_rollback", "download"].map(str::to_owned);
     assert_eq!(&keys(&response) | &optional.into(), fields(&document, "CheckAnswer"));
     assert_eq!(keys(&response["trace"][0]), fields(&document, "TraceLine"));
     let own: BTreeSet<String> = keys(&response["artifacts"][0]);

@@ -170,10 +170,16 @@ impl Events {
     /// Returns the checks that imply a success which was not reported.
     async fn propose_batch(&self, mut batch: Vec<Incoming>) -> Vec<TimedSighting> {
         let no_leader = || RpcRejection::NotLeader { leader: None };
-        let named = batch.iter().flat_map(|request| &request.evidence.events).filter_map(|event| event.release.as_deref());
-        if self.replica.published().is_ok_and(|published| has_unpublished(published.state.catalog(), named)) {
-            // Another node may have offered the release already. Its reports would count for no stage.
-            let _is_current = self.replica.read_linearizable().await.is_ok();
+        let is_early = |catalog: &Catalog, request: &Incoming| {
+            has_unpublished(catalog, request.evidence.events.iter().filter_map(|event| event.release.as_deref()))
+        };
+        // Another node may have offered the release already. Judged by an older catalog, its reports would count for no stage.
+        if let Ok(published) = self.replica.published()
+            && batch.iter().any(|request| is_early(published.state.catalog(), request))
+            && self.replica.read_linearizable().await.is_err()
+        {
+            let early = batch.extract_if(.., |request| is_early(published.state.catalog(), request));
+            early.for_each(|request| drop(request.reply.send(Err(no_leader()))));
         }
         let (Ok(published), true) = (self.replica.published(), self.replica.is_fresh()) else {
             batch.into_iter().for_each(|request| drop(request.reply.send(Err(no_leader()))));

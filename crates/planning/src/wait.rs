@@ -104,9 +104,8 @@ impl Stragglers {
     pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
         let has = |cause| crate::status::has_cause(rollout, cause);
         let is_held = [Cause::NoReports, Cause::DownloadErrors, Cause::TooFewSuccesses].into_iter().any(has);
-        let Some(counts) = rollout.total_counts.filter(|_| !(has(Cause::Waitlist) && is_held)) else {
-            return false;
-        };
+        let is_blocked = has(Cause::Waitlist) && is_held || has(Cause::Frozen) || has(Cause::OnHold);
+        let Some(counts) = rollout.total_counts.filter(|_| !is_blocked) else { return false };
         let (outcomes, online) = (counts.succeeded + counts.failed, rollout.online.unwrap_or_default());
         let has_outcome = self.outcomes.replace(outcomes).is_some_and(|before| before < outcomes);
         let has_list_changed = std::mem::replace(&mut self.was_listed, has(Cause::WaitlistOnline)) != has(Cause::WaitlistOnline);
@@ -224,6 +223,13 @@ mod tests {
         for cause in [Cause::NoReports, Cause::DownloadErrors, Cause::TooFewSuccesses] {
             let held = &[cause, Cause::Waitlist, Cause::WaitlistOnline];
             assert_eq!(waits(&[(100, 5, 0, ONLINE), (101, 6, 0, held)]), [true, false]);
+        }
+    }
+
+    #[test]
+    fn targets_that_a_hold_keeps_from_the_release_are_not_awaited() {
+        for cause in [Cause::Frozen, Cause::OnHold] {
+            assert_eq!(waits(&[(100, 5, 0, ONLINE), (101, 6, 0, &[cause, Cause::WaitlistOnline])]), [true, false]);
         }
     }
 

@@ -64,7 +64,8 @@ wait_for "the edge is ready" curl -sf --cacert ca.pem https://10.0.0.6:7400/read
 . "$suite/stranger.sh"
 build api 1.0.0
 quietly as_root 1 'tidegate trust init --product api --keys keys'
-wait_for "the edge has the root" curl -sf --cacert ca.pem https://10.0.0.6:7400/v1/tuf/api/root.json
+is_guarded() { [ "$(curl -so /dev/null -w '%{http_code}' --cacert ca.pem https://10.0.0.6:7400/v1/tuf/api/root.json)" = 401 ]; }
+wait_for "the edge has the root, and refuses it to a stranger" is_guarded
 expect "a machine joins through the edge, and pins the root" "only files that are signed" \
   as_root 5 "$(join_command agent | sed s/10.0.0.1/10.0.0.6/) --product api --run"
 before=$(cat m4/var/tmp/web)

@@ -15,7 +15,10 @@ open_ports() { ip netns exec "m$1" ss -Hltn | awk '$4 !~ /^(127\.|\[::1\])/ { su
 
 for n in 1 2 3 6; do
   device=https://10.0.0.$n:7400
-  for path in livez readyz; do answers 200 "$device/$path"; done
+  for path in livez readyz v1/snapshot; do
+    answers 200 "$device/$path"
+    ! grep -q web body || fail "the probe /$path names a product: $(cat body)"
+  done
   answers 401 "$device/v1/check" -d "$check"
   grep -q -- --public body || fail "the refusal does not name the flag: $(cat body)"
   for path in "payloads/$digest" "payloads/$digest/pieces" "payloads/$digest/web" tuf/web/targets.json; do answers 401 "$device/v1/$path"; done

@@ -85,7 +85,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Whether the token proves the device's identity. A device's own token is proof too, but one that all devices share is not.
-    fn prove(self, product: &str, device: Option<&str>, token: &DeviceToken) -> Result<(), Unproven> {
+    pub(crate) fn prove(self, product: &str, device: Option<&str>, token: &DeviceToken) -> Result<(), Unproven> {
         let no_guards = ProductTrust::default();
         let trust = self.trust.get(product).map_or(&no_guards, |trust| trust);
         let own_token = || self.catalog.records().get(&self.catalog.products().get(product)?.body.id, device?)?.token_sha256();

@@ -82,16 +82,14 @@ impl Downloads {
     pub(crate) fn metadata(&self, checks: &CheckService, path: &str, headers: &HeaderMap) -> HttpResult {
         let ([product, name], guard) =
             (segments::<2>(path).ok_or(Refusal::NotFound)?, checks.source().current().ok_or_else(|| checks.not_ready())?);
-        self.names(&*guard).admit(
-            Rules::of(&*guard, checks.source().decision_now()),
-            &product,
-            &DeviceToken::from_headers(headers),
-        )?;
-        // Without its product, nothing says who may read the names of the targets. A root has only public keys.
-        if !name.ends_with("root.json") && !guard.snapshot().catalog().products().contains_key(product.as_str()) {
-            return Err(Refusal::NotFound);
+        let (rules, token) = (Rules::of(&*guard, checks.source().decision_now()), DeviceToken::from_headers(headers));
+        self.names(&*guard).admit(rules, &product, &token)?;
+        let repository = guard.trust().get(product.as_str()).and_then(|trust| trust.repository.as_ref());
+        // Keys may precede their product, which is not public until it says so.
+        if repository.is_some() && !rules.catalog.products().contains_key(product.as_str()) {
+            rules.prove(&product, None, &token)?;
         }
-        let file = guard.trust().get(product.as_str()).and_then(|trust| trust.repository.as_ref()?.file(&name));
+        let file = repository.and_then(|repository| repository.file(&name));
         Ok(respond(StatusCode::OK, JSON, file.ok_or(Refusal::NotFound)?.clone()))
     }
 

@@ -463,17 +463,23 @@ async fn a_promotion_is_staged_and_a_retry_returns_its_first_result() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_bypasses_the_version_order_warns() {
+async fn a_manifest_is_refused_like_a_deployment() {
     let site = Site::start("").await;
     let path = site.cluster.folder.path().join("git.yaml");
-    let apply = async |manifest: &str| {
+    let apply = async |manifest: &str, flags: &str, code| {
         std::fs::write(&path, manifest).expect("the test's folder can be written");
-        site.run(&format!("apply -f {}", path.display()), 0).await.1
+        site.run(&format!("apply -f {}{flags}", path.display()), code).await.1
     };
     let lower = "[{kind: bundle, id: old, product: app, version: 0.9.0},
         {kind: release, id: old, product: app, cohort: stable, bundle: old, previous: [app-1.0.0], adopt: completed}]";
-    assert_has(&apply(lower).await, &["BELOW_HIGHER_VERSION: old has a lower version than app-1.0.0"]);
-    assert!(!apply(lower).await.contains("warning"), "an unchanged manifest publishes nothing");
+    assert_has(&apply(lower, "", 1).await, &["GRAPH_INVALID", "0.9.0 is below app-1.0.0"]);
+
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("rollback app --no-wait", 0).await;
+    let failed = "[{kind: cohort, id: lab, product: app},
+        {kind: release, id: lab, product: app, cohort: lab, bundle: app-2.0.0, adopt: completed}]";
+    assert_has(&apply(failed, "", 1).await, &["GATE_NOT_ACKNOWLEDGED", "app-2.0.0 was rolled back"]);
+    apply(failed, " --acknowledge", 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,6 +36,7 @@ mod nodes;
 mod objects;
 mod online_metadata;
 mod pages;
+mod pause;
 mod payloads;
 mod preview;
 mod proposals;

@@ -74,3 +74,5 @@ pub const JOIN_ATTEMPTS_MAX: usize = 32;
 pub const EDGE_NAMES_MAX: usize = 8;
 /// Pieces whose upload by a scoped token a node remembers. At the limit it forgets all, and an upload in progress must be repeated.
 pub const UPLOADED_PIECES_MAX: usize = 200_000;
+/// Plans of one pause while gates or other operators stop its releases first. Then it fails with ILLEGAL_TRANSITION.
+pub const PAUSE_ATTEMPTS_MAX: usize = 5;

@@ -21,12 +21,7 @@ impl Admin {
     /// Stops a release, and sends its devices back.
     pub async fn rollback(&self, caller: &Caller, request: admin::RollbackRequest) -> Result<admin::RollbackResponse> {
         let node = self.authorize_for(caller, Action::WriteCatalog, Some(&request.product))?;
-        let selection = Selection {
-            product: id("product", &request.product, ProductId::new)?,
-            environment: request.environment,
-            cohort: request.cohort.as_deref().map(|cohort| id("cohort", cohort, CohortId::new)).transpose()?,
-            version: request.version,
-        };
+        let selection = selection(&request.product, request.environment, request.cohort.as_deref(), request.version)?;
         let published = node.replica.read_linearizable().await?;
         let catalog = published.state.catalog();
         let release = selection.resolve_rollback(catalog, request.to.as_deref())?;
@@ -137,6 +132,17 @@ impl Admin {
             .await?;
         Ok(wanted)
     }
+}
+
+/// Reads the fields of a request that name a release.
+pub(crate) fn selection(
+    product: &str,
+    environment: Option<String>,
+    cohort: Option<&str>,
+    version: Option<String>,
+) -> Result<Selection> {
+    let cohort = cohort.map(|cohort| id("cohort", cohort, CohortId::new)).transpose()?;
+    Ok(Selection { product: id("product", product, ProductId::new)?, environment, cohort, version })
 }
 
 /// Fails early, because a failed gate would only pause the release. `opens` says that the request makes the product public.

@@ -118,7 +118,7 @@ fn unary_operations() -> Vec<(String, Route)> {
         ProductService: put_product, get_product, list_products, delete_product;
         ReleaseService: put_release_config, get_release, list_releases, delete_release;
         RetentionService: prune_releases, get_retention, set_retention;
-        RollbackService: rollback, get_rollback_progress, get_rollback_settings, set_rollback_settings;
+        RollbackService: pause, rollback, get_rollback_progress, get_rollback_settings, set_rollback_settings;
         RolloutService: transition_rollout_state, put_rollout_policy, get_rollout_policy, list_rollout_policies,
             delete_rollout_policy, get_rollout_status, check_fleet;
         StatusService: list_rollouts, list_task_failures;

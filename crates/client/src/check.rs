@@ -36,7 +36,7 @@ impl Client {
         })
     }
 
-    /// Submits install events. They are deduplicated by id, so retries are safe. From cluster version 3, success means that a
+    /// Submits install events. They are deduplicated by id, so retries are safe. Success means that a
     /// majority has stored them.
     ///
     /// # Errors

@@ -1,16 +1,25 @@
-//! The rollback operation.
+//! The pause and rollback operations.
 
 use tidegate_model::{ReleaseId, RequestId};
 use tidegate_proto::admin::v1::rollback_service_client::RollbackServiceClient;
 use tidegate_proto::admin::v1::{
-    GetRollbackProgressRequest, GetRollbackSettingsRequest, RollbackProgress, RollbackRequest, RollbackResponse,
-    RollbackSettings, SetRollbackSettingsRequest,
+    GetRollbackProgressRequest, GetRollbackSettingsRequest, PauseRequest, PauseResponse, RollbackProgress, RollbackRequest,
+    RollbackResponse, RollbackSettings, SetRollbackSettingsRequest,
 };
 
 use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
 
 impl Client {
+    /// Stops what is rolling out, as `tidegate pause` does. `request_id` replaces that of the request.
+    ///
+    /// # Errors
+    /// [`Error::Refused`]: `NOT_FOUND`, or `INVALID_REQUEST` if the scope has no release.
+    pub async fn pause(&self, mut request: PauseRequest, request_id: &RequestId) -> Result<PauseResponse, Error> {
+        request.request_id = request_id.to_string();
+        self.call(Kind::Write(request_id), &request, rpc!(RollbackServiceClient::pause)).await
+    }
+
     /// Stops a release and sends its devices back, as `tidegate rollback` does. `request_id` replaces that of the request.
     ///
     /// # Errors

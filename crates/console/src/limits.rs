@@ -24,5 +24,3 @@ pub const CHOICES_MAX: usize = 200;
 pub const DIFF_CHARS_MAX: usize = 4_000;
 /// Audit records that one page searches. The next page continues.
 pub const AUDIT_SCAN_MAX: usize = 10_000;
-/// Attempts to pause all boards of a version while their states change. Then the pause fails.
-pub const PAUSE_ATTEMPTS_MAX: usize = 3;

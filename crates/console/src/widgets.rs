@@ -122,6 +122,12 @@ impl Button {
         Self { label: "Pause all boards", subject: subject.to_owned(), target, is_primary: false }
     }
 
+    /// Pauses all that is rolling out in a product.
+    pub fn pause_product(product: &str) -> Self {
+        let target = Target::Pause("product", product.to_owned());
+        Self { label: "Pause everything", subject: format!("in {product}"), target, is_primary: false }
+    }
+
     pub fn primary(self) -> Self {
         Self { is_primary: true, ..self }
     }

@@ -1,30 +1,23 @@
 //! Keeps a version that has failed on some devices from others, unless the command acknowledges the failure.
 
 use tidegate_model::{
-    Bundle, Catalog, Command, Feature, ObjectRef, Policy, Release, ReleaseId, Spec, Stage, Transition, Urgency, Verb, withdrawal,
+    Bundle, Catalog, Command, Feature, ObjectRef, Override, OverrideId, Policy, Release, ReleaseId, Spec, Stage, Transition,
+    Urgency, Verb, withdrawal,
 };
 
 use crate::edit::Edit;
 use crate::rejection::{Cause, Code};
 use crate::settings::SAFE_DEFAULTS;
 
-/// The command with an acknowledgement of the failures of its version. One that names no release stays as it is.
+/// The command with an acknowledgement of the failures of its versions. One that can offer no version stays as it is.
 #[must_use]
 pub fn acknowledged(command: Command) -> Command {
-    let named = |part: &Command| match part {
-        Command::Transition(transition) => Some(transition.release.clone()),
-        Command::Apply(_) | Command::Merge(_) => part
-            .documents()
-            .filter_map(|document| match &document.spec {
-                Spec::Release(release) => Some(release.id.clone()),
-                Spec::Policy(policy) => Some(policy.release.clone()),
-                _ => None, // No other kind publishes or widens a release.
-            })
-            .last(),
-        _ => None, // Likewise.
-    };
-    let Some(release) = command.parts().iter().rev().find_map(named) else { return command };
-    Command::Batch([command.parts(), &[Command::Transition(Transition::new(release, Verb::Acknowledge))]].concat())
+    let can_offer = |part: &Command| matches!(part, Command::Transition(_) | Command::Apply(_) | Command::Merge(_));
+    if command.parts().iter().any(can_offer) {
+        Command::Batch([command.parts(), &[Command::Acknowledge]].concat())
+    } else {
+        command
+    }
 }
 
 /// Fails if the command, which `edit` has executed, offers a failed version to more devices without acknowledging that.
@@ -32,8 +25,9 @@ pub(crate) fn check(edit: &Edit, command: &Command) -> Result<(), Cause> {
     let (mut offers, mut accepted) = (Vec::new(), Vec::new());
     for part in command.parts() {
         match part {
+            Command::Acknowledge => return Ok(()),
             Command::Transition(Transition { release, verb, .. }) => match verb {
-                Verb::Acknowledge | Verb::Resume { acknowledge: true } => accepted.push(release),
+                Verb::Resume { acknowledge: true } => accepted.push(release),
                 Verb::Publish { .. } | Verb::Promote { .. } => offers.push(Offer::ToOthers(release)),
                 Verb::Advance { .. } | Verb::Complete | Verb::Resume { .. } => offers.push(Offer::ToOwnTargets(release)),
                 Verb::Enable if was_disabled(edit.before(), release) => offers.push(Offer::ToOwnTargets(release)),
@@ -54,12 +48,14 @@ pub(crate) fn check_trigger(edit: &Edit, draft: &Release) -> Result<(), Cause> {
     if is_copy(edit, draft) { Ok(()) } else { require_none(edit, &[Offer::ToOthers(&draft.id)], &[]) }
 }
 
-/// A release that reaches more devices.
+/// A version that reaches more devices.
 enum Offer<'a> {
-    /// It reaches those that it was meant for. Its own gate is the operator's to override.
+    /// A release reaches those that it was meant for. Its own gate is the operator's to override.
     ToOwnTargets(&'a ReleaseId),
-    /// Its version gains targets.
+    /// The version of a release gains targets.
     ToOthers(&'a ReleaseId),
+    /// An override pins devices to it.
+    Pin(&'a OverrideId),
 }
 
 fn of_spec<'a>(edit: &Edit, spec: &'a Spec) -> Option<Offer<'a>> {
@@ -85,7 +81,13 @@ fn of_spec<'a>(edit: &Edit, spec: &'a Spec) -> Option<Offer<'a>> {
                 (!before.stages.iter().zip(&after.body.stages).all(is_same)).then_some(Offer::ToOwnTargets(release))
             }
         }
-        _ => None, // No other kind publishes or widens a release.
+        Spec::Override(spec) => {
+            let (before, after) =
+                (edit.before().overrides().get(&spec.id), edit.stored::<Override>(&ObjectRef::Override(spec.id.clone()))?);
+            let is_same = before.is_some_and(|it| (&it.body.bundle, &it.body.target) == (&after.body.bundle, &after.body.target));
+            (!is_same).then_some(Offer::Pin(&spec.id))
+        }
+        _ => None, // No other kind offers a version.
     }
 }
 
@@ -95,9 +97,13 @@ fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> R
     }
     let bundle_of = |id: &ReleaseId| edit.bundle(&edit.release(id)?.body.bundle);
     let accepted = Vec::from_iter(accepted.iter().filter_map(|id| bundle_of(id)));
-    let offers = Vec::from_iter(offers.iter().filter_map(|offer| {
-        let (Offer::ToOwnTargets(id) | Offer::ToOthers(id)) = offer;
-        Some((offer, *id, bundle_of(id)?))
+    let offers = Vec::from_iter(offers.iter().filter_map(|offer| match *offer {
+        Offer::ToOwnTargets(id) | Offer::ToOthers(id) => Some((offer, ObjectRef::Release(id.clone()), bundle_of(id)?)),
+        Offer::Pin(id) => {
+            let name = ObjectRef::Override(id.clone());
+            let bundle = edit.bundle(&edit.stored::<Override>(&name)?.body.bundle)?;
+            Some((offer, name, bundle))
+        }
     }));
     let catalog = edit.before();
     for failed in catalog.releases().values().map(|stored| &stored.body) {
@@ -106,7 +112,7 @@ fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> R
         };
         let is_failed = |other: &Bundle| is_same_version(catalog, &bundle.body, other);
         let is_own = |offer: &Offer<'_>| matches!(offer, Offer::ToOwnTargets(id) if **id == failed.id);
-        if let Some((_, id, _)) = offers.iter().find(|(offer, _, bundle)| is_failed(&bundle.body) && !is_own(offer))
+        if let Some((_, name, _)) = offers.iter().find(|(offer, _, bundle)| is_failed(&bundle.body) && !is_own(offer))
             && !accepted.iter().any(|bundle| is_failed(&bundle.body))
         {
             let rule = format!(
@@ -114,7 +120,7 @@ fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> R
                  If the version is not the cause, repeat the command with --acknowledge",
                 failed.id
             );
-            return Err(Cause::guard(Code::GateNotAcknowledged, ObjectRef::Release((*id).clone()), rule));
+            return Err(Cause::guard(Code::GateNotAcknowledged, name.clone(), rule));
         }
     }
     Ok(())

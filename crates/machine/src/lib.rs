@@ -48,6 +48,7 @@ pub mod stages;
 mod state;
 pub mod state_parts;
 mod trust;
+pub mod version_order;
 
 pub use applied_table::AppliedTable;
 pub use apply::{Applied, apply, preview, record_operation, skip};

@@ -22,7 +22,6 @@ named_enum! {
         Enable = "enable",
         Clear = "clear",
         Promote = "promote",
-        Acknowledge = "acknowledge",
         /// Applies or deletes the policy.
         EditPolicy = "edit policy",
     }
@@ -46,7 +45,6 @@ impl Action {
             Verb::Enable => Self::Enable,
             Verb::Clear { .. } => Self::Clear,
             Verb::Promote { .. } => Self::Promote,
-            Verb::Acknowledge => Self::Acknowledge,
         }
     }
 }
@@ -75,7 +73,7 @@ const TO_ROLLED_BACK: Step = Step::To(RolloutState::RolledBack);
 ///
 /// ROLLED_BACK is terminal; the actions left there offer nothing (a disabled required release blocks its path, as intended).
 /// Paused and withdrawn releases are suspect, so they cannot be promoted.
-const TABLE: [(Action, [Step; 5]); 15] = [
+const TABLE: [(Action, [Step; 5]); 14] = [
     (Action::Publish, [TO_ACTIVE, No, No, No, No]),
     (Action::Pause, [No, TO_PAUSED, No, TO_PAUSED, No]),
     (Action::Resume, [No, No, TO_ACTIVE, No, No]),
@@ -89,7 +87,6 @@ const TABLE: [(Action, [Step; 5]); 15] = [
     (Action::Enable, [Stays, Stays, Stays, Stays, Stays]),
     (Action::Clear, [Stays, Stays, Stays, Stays, Stays]),
     (Action::Promote, [No, Stays, No, Stays, No]),
-    (Action::Acknowledge, [Stays, Stays, Stays, Stays, Stays]),
     (Action::EditPolicy, [Stays, Stays, Stays, No, No]),
 ];
 

@@ -6,7 +6,11 @@ use thiserror::Error;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{copies, copies_of_paused};
 use tidegate_model::withdrawal::{self, Withdrawal};
-use tidegate_model::{Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, is_recalled, version_of};
+use tidegate_model::{
+    BundleId, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, is_recalled, version_of,
+};
+
+use crate::settings::{CLUSTER_VERSION_MAX, SAFE_DEFAULTS};
 
 /// The default reason of the pause with which a refused rollback stops its release.
 pub const PAUSED_FOR_ROLLBACK: &str = "a rollback was attempted";
@@ -63,6 +67,8 @@ pub enum Refusal {
     SameBundle(ReleaseId),
     #[error("{release} is marked as having no way back: {reason}")]
     NoWayBack { release: ReleaseId, reason: String },
+    #[error("{bundle}, which lies between the two versions, is marked as having no way back: {reason}")]
+    CrossesMark { bundle: BundleId, reason: String },
     #[error(
         "devices that went back to {0} have failed or fallen silent. Choose another version with --to, or continue with --acknowledge"
     )]
@@ -74,6 +80,24 @@ pub enum Refusal {
 /// # Errors
 /// Its devices cannot go back.
 pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: bool) -> Result<Plan, Refusal> {
+    plan_at(CLUSTER_VERSION_MAX, catalog, release, to, acknowledge)
+}
+
+/// The same under the rules of a cluster version.
+pub(crate) fn plan_at(
+    version: u32,
+    catalog: &Catalog,
+    release: &Release,
+    to: Target<'_>,
+    acknowledge: bool,
+) -> Result<Plan, Refusal> {
+    let plan = plan_in_graph(catalog, release, to, acknowledge)?;
+    let mut withdrawn = plan.releases.iter().filter_map(|id| catalog.releases().get(id)).filter(|_| version >= SAFE_DEFAULTS);
+    let mark = withdrawn.find_map(|stored| skipped_mark(catalog, &stored.body, &plan.target));
+    mark.map_or(Ok(plan), Err)
+}
+
+fn plan_in_graph(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: bool) -> Result<Plan, Refusal> {
     let (rollout, history) = (&release.rollout, History::of(catalog, release));
     let healthy = history.last_healthy().map(|healthy| &healthy.id);
     let has_begun = withdrawal::rollback_since(rollout).is_some();
@@ -186,7 +210,23 @@ pub fn last_healthy<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'
 /// # Errors
 /// The release, or one in between, has no way back.
 pub fn require_way_back(catalog: &Catalog, release: &Release, target: &ReleaseId) -> Result<(), Refusal> {
-    History::of(catalog, release).way_to(target).map(drop)
+    History::of(catalog, release).way_to(target)?;
+    skipped_mark(catalog, release, target).map_or(Ok(()), Err)
+}
+
+/// The refusal for a marked version between `target` and `release`, in any cohort. A later version makes the changes of those that it skips.
+fn skipped_mark(catalog: &Catalog, release: &Release, target: &ReleaseId) -> Option<Refusal> {
+    let scheme = catalog.products().get(&release.product)?.body.scheme();
+    let version = |release| scheme.version(version_of(catalog, release)?.as_str());
+    let (from, to) = (version(release)?, version(&catalog.releases().get(target)?.body)?);
+    let mut marks =
+        catalog.attestations().values().map(|stored| &stored.body).filter(|it| it.kind.as_str() == withdrawal::NO_ROLLBACK);
+    marks.find_map(|mark| {
+        let bundle = &catalog.bundles().get(&mark.bundle).filter(|it| it.body.product == release.product)?.body;
+        let marked = scheme.version(bundle.version.as_ref()?.as_str())?;
+        let refusal = || Refusal::CrossesMark { bundle: bundle.id.clone(), reason: mark.evidence.clone() };
+        (to.is_below(&marked) && marked.is_below(&from)).then(refusal)
+    })
 }
 
 /// The refusal for a release that is marked as having no way back.

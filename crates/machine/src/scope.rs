@@ -32,6 +32,7 @@ pub(crate) fn outside_catalog(command: &Command) -> Option<Option<ProductId>> {
         (
             Command::Apply(_)
             | Command::Merge(_)
+            | Command::Acknowledge
             | Command::Transition(_)
             | Command::Delete(_)
             | Command::Batch(_)

@@ -112,6 +112,7 @@ pub fn role_to_submit(command: &Command) -> Role {
     match command {
         Command::Apply(_)
         | Command::Merge(_)
+        | Command::Acknowledge
         | Command::Transition(_)
         | Command::Delete(_)
         | Command::ControllerStep(_)

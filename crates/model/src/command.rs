@@ -53,6 +53,8 @@ pub enum Command {
     Delete(Delete),
     /// Several commands, applied atomically in order. Batches do not nest.
     Batch(Vec<Command>),
+    /// Lets the other commands of its batch offer versions to more devices, although they have failed. It changes nothing.
+    Acknowledge,
     /// Changes cluster-wide settings.
     Settings(SettingsChange),
     /// Creates, replaces or revokes an API token.
@@ -199,8 +201,6 @@ pub enum Verb {
         /// Whether the version stays as it is.
         keep_version: bool,
     },
-    /// Lets the other commands of its batch offer the release's version to more devices, although it has failed. It changes nothing.
-    Acknowledge,
 }
 
 /// Removes an object.

@@ -117,7 +117,7 @@ fn plan_release(request: &Request<'_>) -> Result<Plan, Refusal> {
         None => new::plan(request)?,
     };
     plan.notices.extend(request.wanted.deadline.filter(|at| *at <= cx.now).map(Notice::DeadlinePassed));
-    if plan.action != Action::Keep && request.names_targets() {
+    if plan.action != Action::Keep {
         plan.notices.extend(request.caveats());
     }
     Ok(plan)

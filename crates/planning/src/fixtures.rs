@@ -58,7 +58,6 @@ pub fn staging(stages: Option<&str>) -> Staging {
     Staging {
         stages: stages.map(|stages| parse_stages(stages).unwrap()),
         bake: DEFAULT_BAKE,
-        is_manual: false,
         max_failure_share: None,
         min_sample: None,
         selector: Selector::default(),

@@ -6,27 +6,19 @@ use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::rollback::{Refusal, last_healthy, require_way_back};
 use tidegate_machine::stages::is_unconstrained;
+use tidegate_machine::version_order::{is_above, lowest_above};
 use tidegate_model::hardware::parameter;
 use tidegate_model::{
-    Artifact, Bundle, BundleState, Catalog, CohortId, Created, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Stored,
-    Timestamp, VersionText, board, is_recalled, policy_of, version_of,
+    Artifact, Bundle, BundleState, Catalog, CohortId, Created, Release, ReleaseId, ReleaseSpec, RolloutState, Stored, Timestamp,
+    VersionText, board, is_recalled, policy_of, version_of,
 };
 
 use crate::release::Target;
-
-/// The length of git's abbreviated hashes.
-const HASH_DIGITS_MIN: usize = 7;
 
 /// The published releases of the target cohort.
 pub fn published<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Release> {
     let releases = catalog.releases().values().map(|stored| &stored.body);
     releases.filter(|release| release.linked && release.product == target.product && release.cohort == target.cohort).collect()
-}
-
-/// Whether a release has a higher version, so that its devices do not take `version`.
-pub fn is_above(catalog: &Catalog, scheme: Scheme, release: &Release, version: &VersionText) -> bool {
-    let parse = |text: &VersionText| scheme.version(text.as_str());
-    parse(version).zip(version_of(catalog, release).and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
 }
 
 /// The releases above `version` that are recalled or about to be `superseded`, but not withdrawn. Their devices stay on them.
@@ -62,17 +54,7 @@ pub fn higher<'c>(
     version: &VersionText,
     superseded: Option<&Release>,
 ) -> Option<&'c Release> {
-    let above = |release, version| is_above(catalog, target.scheme, release, version);
-    // Some commit hashes have only digits. They have no order if they stand among others.
-    let may_be_hash =
-        |text: &VersionText| text.as_str().len() >= HASH_DIGITS_MIN && text.as_str().bytes().all(|it| it.is_ascii_digit());
-    let is_unordered = |it: &Release| it.version.as_ref().is_some_and(|text| target.scheme.version(text.as_str()).is_none());
-    let is_hash = |release: &Release| {
-        (may_be_hash(version) || release.version.as_ref().is_some_and(may_be_hash))
-            && tidegate_model::continuous::successors(catalog, release).any(is_unordered)
-    };
-    let higher = live(catalog, target, superseded).filter(|it| above(*it, version) && !is_hash(it));
-    higher.reduce(|lowest, other| if version_of(catalog, other).is_some_and(|own| above(lowest, own)) { other } else { lowest })
+    lowest_above(catalog, target.scheme, live(catalog, target, superseded), version)
 }
 
 /// The oldest release with a later build than `files` for one of their boards, unless its version is below `version`. Devices refuse
@@ -208,7 +190,7 @@ pub(crate) fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) ->
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_model::{BundleId, CatalogChange, Created, Object, Stored};
+    use tidegate_model::{BundleId, CatalogChange, Created, Object, Scheme, Stored};
 
     use super::*;
     use crate::fixtures::{Cluster, release, version, withdraw};

@@ -1,5 +1,5 @@
-//! Warns about writes that skip a gate, release a version below a higher one, or strand devices. It applies to every API, since only the
-//! command and the catalog are read.
+//! Warns about writes that skip a gate or strand devices. It applies to every API, since only the command
+//! and the catalog are read.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use tidegate_machine::promotion::first_gate;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
     BundleId, BundleState, Catalog, CohortId, Command, Exposure, ObjectRef, OverrideId, Policy, Release, ReleaseId, RolloutState,
-    Spec, StageState, Trigger, Updater, Verb, pacing, stage_of, version_of,
+    Spec, StageState, Trigger, Updater, Verb, pacing, stage_of,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -46,8 +46,6 @@ enum Subject {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum Warning {
-    #[error("{0} has a lower version than {1}, and keeps devices from getting that release")]
-    BelowHigher(ReleaseId, ReleaseId),
     #[error(
         "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Revert the original to a release that it has a copy of with `rollout withdraw --revert-to`, or add an override"
     )]
@@ -161,7 +159,7 @@ impl Publications {
             Subject::Published(id) => {
                 let has_ended =
                     |release: &Release| release.rollout.was_completed || release.rollout.state == RolloutState::RolledBack;
-                of_release(after, find(id).filter(|release| release.linked && !(has_ended(release) && has_gate(after, release)))?)
+                Some(offer_gaps(after, find(id).filter(|it| it.linked && !(has_ended(it) && has_gate(after, it)))?))
             }
             Subject::Reverted(id) => Some(
                 missed_by_revert(after, id)
@@ -188,9 +186,9 @@ impl Publications {
                 let releases = after.releases().values().map(|stored| &stored.body);
                 releases.filter(|it| it.bundle == *bundle && it.linked).filter_map(|it| of_recalled(after, it)).collect()
             }),
-            Subject::Adopted(id) => of_release(after, find(id).filter(extends_graph)?),
+            Subject::Adopted(id) => Some(offer_gaps(after, find(id).filter(extends_graph)?)),
             Subject::Triggered(id) => {
-                of_release(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?)
+                Some(offer_gaps(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?))
             }
         };
         self.0.iter().filter_map(warnings).flatten().collect()
@@ -200,7 +198,6 @@ impl Publications {
 impl From<&Warning> for types::Warning {
     fn from(warning: &Warning) -> Self {
         let (code, object) = match warning.clone() {
-            Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) | Warning::ResumedUnpaced(id) => ("PACING_ENDED", ObjectRef::Release(id)),
             Warning::LastGateSkipped(id) | Warning::GatesSkipped(id) => ("LAST_GATE_SKIPPED", ObjectRef::Release(id)),
@@ -218,15 +215,6 @@ impl From<&Warning> for types::Warning {
 }
 
 /// The warnings about a release that is published, or about to be.
-fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
-    let (id, target) = (&release.id, target(catalog, release)?);
-    let mut warnings = offer_gaps(catalog, release);
-    let version = version_of(catalog, release).filter(|_| release.next.is_none());
-    let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
-    warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
-    Some(warnings)
-}
-
 fn offer_gaps(catalog: &Catalog, release: &Release) -> Vec<Warning> {
     protocol_gaps::of(catalog, release).map(|(updater, gap)| Warning::NotExpressible(release.id.clone(), updater, gap)).collect()
 }

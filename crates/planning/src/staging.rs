@@ -9,13 +9,6 @@ const SAMPLE_MAX: u64 = 20;
 /// A derived sample is at most the stage's known devices divided by this, because some of them never return.
 const SAMPLE_DIVISOR: u64 = 5;
 
-/// Opens the last of the built-in stages to all devices, for a policy in which `advance` would not.
-fn unpace_last_stage(stages: &mut [Stage]) {
-    if let [.., Stage { exposure: exposure @ Exposure::Proven(_), .. }] = stages {
-        *exposure = Exposure::All;
-    }
-}
-
 /// The operator's changes to the built-in policy.
 #[derive(Clone, Debug)]
 pub struct Staging {
@@ -23,8 +16,6 @@ pub struct Staging {
     pub stages: Option<Vec<(String, Ppm)>>,
     /// The bake period and deadline of each gate.
     pub bake: Span,
-    /// Only an operator advances and completes the rollout.
-    pub is_manual: bool,
     /// A fixed limit on the failure rate.
     pub max_failure_share: Option<Ppm>,
     /// The sample that a gate requires.
@@ -37,15 +28,11 @@ impl Staging {
     /// The policy with adaptive gates. `known_devices` matters only if [`Self::derives_sample`].
     pub fn adaptive(&self, known_devices: u64) -> DefaultPolicy {
         let gate = Gate {
-            manual: self.is_manual,
             max_failure_share: self.max_failure_share,
             sequential_test: Some(sequential_test(self.max_failure_share)),
             ..built_in::gate(self.bake)
         };
         let mut stages = self.stages.as_deref().map_or_else(|| built_in::gated(self.bake).stages, shares);
-        if self.is_manual {
-            unpace_last_stage(&mut stages);
-        }
         let mut admitted = 0;
         for stage in &mut stages {
             // A roster grows to all known devices, so the stage after it may have none of its own to sample.
@@ -60,7 +47,7 @@ impl Staging {
             stage.selector = self.selector.clone();
             stage.gate = Some(Gate { min_sample, ..gate.clone() });
         }
-        DefaultPolicy { auto_complete: !self.is_manual, ..built_in::with_stages(stages) }
+        built_in::with_stages(stages)
     }
 
     /// Whether the sample of the fixed limit depends on the size of the fleet.

@@ -370,10 +370,8 @@ fn the_held_cause_of_refused_reports_is_read() {
 
 #[test]
 fn the_acknowledgement_of_a_failure_is_read() {
-    use tidegate_model::{ReleaseId, Transition, Verb};
-    let transition = Transition::new(ReleaseId::new("r1").unwrap(), Verb::Acknowledge);
-    let messages = frozen("acknowledge-v1", || vec![wire::Transition::from(&transition).encode_to_vec()]);
-    assert_eq!(Transition::try_from(wire::Transition::decode(messages[0].as_slice()).unwrap()), Ok(transition));
+    let messages = frozen("acknowledge-v1", || vec![wire::Command::from(&Command::Acknowledge).encode_to_vec()]);
+    assert_eq!(Command::try_from(wire::Command::decode(messages[0].as_slice()).unwrap()), Ok(Command::Acknowledge));
 }
 
 /// What a product says of versions came later.
@@ -570,6 +568,8 @@ fn journal_rows_of_the_first_format_are_read() {
     let refused = audit(storage::audit_row::Result::Refused("IN_USE".to_owned()));
     let messages = frozen("journal-v1", || vec![history.encode_to_vec(), carried_out.encode_to_vec(), refused.encode_to_vec()]);
     let [first, second, third] = messages.as_slice() else { panic!("three rows were frozen, not {}", messages.len()) };
+    let page = storage::JournalPage { history: vec![history.clone()], audit: vec![carried_out.clone(), refused.clone()] };
+    assert_eq!(storage::JournalPage::decode(&frozen("journal-page-v1", || vec![page.encode_to_vec()])[0][..]), Ok(page));
     assert_eq!(storage::HistoryRow::decode(first.as_slice()), Ok(history));
     assert_eq!(storage::AuditRow::decode(second.as_slice()), Ok(carried_out));
     assert_eq!(storage::AuditRow::decode(third.as_slice()), Ok(refused));

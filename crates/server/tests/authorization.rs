@@ -27,7 +27,7 @@ const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttest
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece
     FinishUpload PutProduct DeleteProduct PutReleaseConfig DeleteRelease TransitionRolloutState PutRolloutPolicy
-    DeleteRolloutPolicy ForgetDevices PushMetadata Deploy Rollback PruneReleases apply";
+    DeleteRolloutPolicy ForgetDevices PushMetadata Deploy Pause Rollback PruneReleases apply";
 const READ: &str =
     "GetObject ListObjects GetHistory Export ListAudit TailAudit GetBundle ListBundles ListAttestations GetStatus GetSettings
     ListWebhooks Verify GetCohort ListCohorts GetDevice ListDevices CheckForUpdate ListEvents TailEvents GetExclusion

@@ -259,6 +259,8 @@ pub struct Apply {
     #[arg(long, value_name = "N")]
     pub expected_version: Option<u64>,
     #[command(flatten)]
+    pub known_failure: Acknowledge,
+    #[command(flatten)]
     pub request: RequestId,
 }
 
@@ -266,6 +268,8 @@ pub struct Apply {
 pub struct Diff {
     #[command(flatten)]
     pub files: Files,
+    #[command(flatten)]
+    pub known_failure: Acknowledge,
     /// Exit with 1 if there are differences, and with 2 or more on any error
     #[arg(long)]
     pub exit_code: bool,

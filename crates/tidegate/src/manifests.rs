@@ -7,7 +7,7 @@ use tidegate_manifest::tree::{self, Mark, Node};
 use tidegate_manifest::{Located, Source};
 use tidegate_model::{Command, Delete, Document, Manifest, ObjectRef, RequestId};
 
-use crate::cli::Files;
+use crate::cli::{Acknowledge, Files};
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{files, names, prune};
@@ -22,13 +22,14 @@ pub struct Manifests {
     pub documents: Vec<Manifest>,
     /// What `--prune` deletes.
     pub deletions: Vec<Delete>,
+    known_failure: Acknowledge,
     locations: Vec<Located<ObjectRef>>,
     sources: Vec<Source>,
 }
 
 impl Manifests {
     /// Reads the `-f` paths, reporting all errors at once, and finds what `--prune` deletes.
-    pub async fn read(client: &Client, files: &Files) -> Outcome<Self> {
+    pub async fn read(client: &Client, files: &Files, known_failure: Acknowledge) -> Outcome<Self> {
         let skipped = files::skipped_directory(&files.files).filter(|_| !files.recursive);
         if let Some(skipped) = skipped.as_ref().filter(|_| !files.prune.is_empty()) {
             return Err(Failure::usage(format!(
@@ -42,7 +43,7 @@ impl Manifests {
         }
         let sources = sources?;
         let located = tidegate_manifest::parse_manifests(&sources)?;
-        let mut manifests = Self::new(sources, located);
+        let mut manifests = Self { known_failure, ..Self::new(sources, located) };
         // A failed export can leave an empty file behind.
         manifests.empty().for_each(|name| note(format_args!("warning: {name}: has no document")));
         let named = manifests.locations.iter().map(|location| location.value.clone()).collect();
@@ -52,7 +53,8 @@ impl Manifests {
 
     /// The merge, followed by the deletions.
     pub fn commands(&self) -> Vec<Command> {
-        [Command::Merge(self.documents.clone())].into_iter().chain(self.deletions.iter().cloned().map(Command::Delete)).collect()
+        let merge = self.known_failure.add_to(Command::Merge(self.documents.clone()));
+        merge.parts().iter().cloned().chain(self.deletions.iter().cloned().map(Command::Delete)).collect()
     }
 
     /// Writes all changes as one log entry.
@@ -78,7 +80,7 @@ impl Manifests {
             (value, Located { value: name, source_name, line, column })
         };
         let (documents, locations) = located.into_iter().map(split).unzip();
-        Self { documents, deletions: Vec::new(), locations, sources }
+        Self { documents, deletions: Vec::new(), known_failure: Acknowledge::default(), locations, sources }
     }
 
     /// Adds the file and line of each rejected document to an error.

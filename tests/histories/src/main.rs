@@ -18,6 +18,7 @@ mod history;
 mod journal;
 mod operator;
 mod oracle;
+mod pausing;
 mod publishing;
 mod reads;
 mod setup;

@@ -20,7 +20,8 @@ pub enum Property {
     Staging,
     /// A release that has broken most of its devices is offered to no further one, also after completion or a skipped gate.
     LateFailures,
-    /// After an acknowledged stop or freeze, no device in its scope is offered the release.
+    /// After an acknowledged stop or freeze, no device in its scope is offered the release. A pause of the product stops
+    /// every unfinished rollout.
     Stops,
     /// A version whose gate has failed reaches no other release unless that is acknowledged, and only a finished release is promoted.
     KnownFailures,

@@ -21,6 +21,8 @@ use crate::setup;
 const SPREAD_TICKS: Tick = 12;
 /// A device that has not checked for this long is overdue.
 const OVERDUE_TICKS: Tick = 3;
+/// The product is paused on a copy of the cluster after one of this many steps.
+const PAUSE_EVERY_STEPS: u64 = 4;
 /// A good release has this long to arrive.
 const ARRIVAL_TICKS: Tick = 600;
 
@@ -75,11 +77,14 @@ impl World<'_> {
     fn play(&mut self) -> Verdict {
         setup::configure(&mut self.cluster, self.history);
         self.wait(1)?;
-        for step in &self.history.steps {
+        for (index, step) in self.history.steps.iter().enumerate() {
             self.last_step_at = self.now;
             self.step(*step)?;
             self.run_controller()?;
             self.cluster.probe_pruning(&self.fleet)?;
+            if (self.history.seed + index as u64).is_multiple_of(PAUSE_EVERY_STEPS) {
+                crate::pausing::judge(self.cluster.clone(), &self.fleet)?;
+            }
         }
         let freezes = self.oracle.journal.freezes.iter().filter_map(|freeze| freeze.until);
         let calm_at = freezes.chain([self.edge_cut_until, self.refusing_until]).max().unwrap_or(0);

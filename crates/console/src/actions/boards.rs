@@ -1,16 +1,15 @@
 //! Pauses, resumes or rolls back a version on all its boards. Any one of its releases names it.
 
-use tidegate_admin::{Admin, Caller};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, Transition, Verb, abridged_with_comma, board, version_of};
 use tidegate_planning::rollback::{self, Options, boards};
+use tidegate_proto::admin::v1::PauseRequest;
 use tidegate_replica::{RequestError, Result};
 
 use super::plan::{Dialog, Plan};
 use crate::context::Context;
-use crate::limits::{PAUSE_ATTEMPTS_MAX, SUMMARY_ROWS};
+use crate::limits::SUMMARY_ROWS;
 use crate::params::invalid;
-use crate::response::Reply;
 use crate::text::{self, flag, switch};
 
 /// One version in one cohort.
@@ -21,6 +20,8 @@ struct Version<'c> {
     name: String,
     /// The arguments that name it on the command line.
     arguments: String,
+    /// The same in a request.
+    scope: PauseRequest,
     /// The page of its product.
     page: String,
 }
@@ -35,8 +36,11 @@ impl<'c> Version<'c> {
         }
         let cohort = board::without_board(catalog, product, cohort);
         let version = version_of(catalog, release).map_or(id.as_str(), |version| version.as_str());
+        let mut scope = PauseRequest::default();
+        (scope.product, scope.cohort, scope.version) = (product.to_string(), Some(cohort.to_string()), Some(version.to_owned()));
         Ok(Self {
             releases,
+            scope,
             name: format!("{product} {version} in {cohort}"),
             arguments: format!("{product}{}{}", flag("cohort", cohort.as_str()), flag("version", version)),
             page: format!("/releases/{product}"),
@@ -44,30 +48,9 @@ impl<'c> Version<'c> {
     }
 }
 
-/// Acts at once, like the pause of one release.
-pub async fn pause(admin: &Admin, caller: &Caller, id: ReleaseId) -> Result<Reply> {
-    let mut attempts = 0;
-    loop {
-        attempts += 1;
-        let catalog = admin.catalog(caller).await?;
-        let Version { releases, name, page, .. } = Version::of(&catalog, &id)?;
-        let live = boards::to_pause(releases);
-        let notice = match execute(admin, caller, batches(&live, &Verb::Pause)).await {
-            // A gate or another operator has stopped one of them meanwhile.
-            Err(error) if error.code() == "ILLEGAL_TRANSITION" && attempts < PAUSE_ATTEMPTS_MAX => continue,
-            Err(error) => return Err(error),
-            Ok(()) if live.is_empty() => format!("All boards of {name} were already stopped."),
-            Ok(()) => format!("Paused {} of {name}. No more devices are offered it.", text::count(live.len() as u64, "board")),
-        };
-        return Ok(Reply::Redirect { to: page, notice, session: None });
-    }
-}
-
-async fn execute(admin: &Admin, caller: &Caller, commands: Vec<Command>) -> Result<()> {
-    for command in commands {
-        admin.execute(caller, "", command).await?;
-    }
-    Ok(())
+/// The request that pauses the version of a release on all boards.
+pub fn pause_request(catalog: &Catalog, id: &ReleaseId) -> Result<PauseRequest> {
+    Ok(Version::of(catalog, id)?.scope)
 }
 
 pub fn resume(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {

@@ -61,7 +61,7 @@ impl Ticket {
         fn is_offered(command: &Command) -> bool {
             match command {
                 Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Rollback(_) => true,
-                Command::Merge(_) | Command::Retention(_) | Command::PruneReleases(_) => true,
+                Command::Merge(_) | Command::Acknowledge | Command::Retention(_) | Command::PruneReleases(_) => true,
                 Command::Batch(commands) => commands.iter().all(|it| is_offered(it) && !matches!(it, Command::PruneReleases(_))),
                 _ => false, // The console only changes objects.
             }

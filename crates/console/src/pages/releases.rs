@@ -113,7 +113,9 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         Button::link("Edit cohort", "", link("/edit", &[("kind", "cohort"), ("id", &format!("{id}/{cohort}"))])),
         Button::link("Delete old releases", "", link("/actions/prune", &[("product", id)])),
     ];
-    let mut buttons = holds::buttons(cx, id);
+    let is_rolling_out = index.of_product(&product.id).any(|release| release.rollout.state == RolloutState::Active);
+    let mut buttons = Vec::from_iter((is_rolling_out && cx.may_write()).then(|| Button::pause_product(id)));
+    buttons.extend(holds::buttons(cx, id));
     buttons.push(Button::link("New cohort", "", link("/actions/cohort", &[("product", id)])));
     buttons.push(Button::link("Enrol devices", "", link("/actions/register", &[("product", id)])));
     buttons.push(Button::link("New release", "", link("/actions/create", &[("product", id), ("cohort", cohort)])).primary());

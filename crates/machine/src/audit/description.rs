@@ -55,6 +55,7 @@ impl Summary<'_> {
         match command {
             Command::Apply(_) | Command::Merge(_) => command.documents().for_each(|document| self.add_document(document)),
             Command::Transition(transition) => self.add(Action::of(&transition.verb).as_str(), target(transition)),
+            Command::Acknowledge => self.add("acknowledge", "known failures".to_owned()),
             Command::Delete(delete) => self.add("delete", delete.object.to_string()),
             Command::Settings(change) => {
                 settings(change).for_each(|setting| self.add("settings", setting));
@@ -174,6 +175,7 @@ fn brief(command: &Command) -> String {
     match command {
         Command::Apply(_) | Command::Merge(_) => format!("apply {}", command.documents().count()),
         Command::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
+        Command::Acknowledge => "acknowledge".to_owned(),
         Command::Delete(delete) => format!("delete {}", delete.object),
         Command::Batch(commands) => format!("batch {}", commands.len()),
         Command::Settings(_)

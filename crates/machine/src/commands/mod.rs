@@ -23,12 +23,13 @@ pub(crate) use self::transition::withdraw::roll_back;
 use crate::edit::Edit;
 use crate::rejection::{Cause, Code};
 use crate::state::State;
-use crate::{environments, known_failure, limits, promotion_source, readiness, review};
+use crate::{environments, known_failure, limits, promotion_source, readiness, review, version_order};
 
 /// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
     write(edit, command)?;
     promotion_source::check(edit, command)?;
+    version_order::check(edit)?;
     known_failure::check(edit, command)?;
     environments::check_supersede(edit, command)
 }
@@ -53,6 +54,7 @@ fn write(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
             }
             Ok(())
         }
+        Command::Acknowledge => Ok(()),
         Command::Apply(documents) => apply::execute(edit, documents),
         Command::Merge(manifests) => apply::merge::execute(edit, manifests),
         Command::Transition(transition) => transition::execute(edit, transition),

@@ -18,18 +18,24 @@ pub(super) fn execute(edit: &mut Edit, command: &Rollback) -> Result<(), Cause> 
     let name = ObjectRef::Release(command.release.clone());
     edit.name(name.clone());
     let release = edit.release(&command.release).ok_or_else(|| Cause::NotFound { object: name.clone() })?;
-    let plan =
-        rollback::plan(edit.before(), &release.body, Target::Planned(&command.to), command.acknowledge).and_then(|mut plan| {
-            for id in &command.others {
-                let other = edit.before().releases().get(id).filter(|other| other.body.product == release.body.product);
-                let other = other.ok_or_else(|| Refusal::Unknown(id.to_string()))?;
-                rollback::no_way_back(edit.before(), &other.body).map_or(Ok(()), Err)?;
-                if !plan.releases.contains(id) {
-                    plan.releases.push(id.clone());
-                }
+    let plan = rollback::plan_at(
+        edit.settings.cluster_version,
+        edit.before(),
+        &release.body,
+        Target::Planned(&command.to),
+        command.acknowledge,
+    )
+    .and_then(|mut plan| {
+        for id in &command.others {
+            let other = edit.before().releases().get(id).filter(|other| other.body.product == release.body.product);
+            let other = other.ok_or_else(|| Refusal::Unknown(id.to_string()))?;
+            rollback::no_way_back(edit.before(), &other.body).map_or(Ok(()), Err)?;
+            if !plan.releases.contains(id) {
+                plan.releases.push(id.clone());
             }
-            Ok(plan)
-        });
+        }
+        Ok(plan)
+    });
     let plan = plan.map_err(|refusal| Cause::guard(Code::NoRollback, name, refusal.to_string()))?;
     apply(edit, &plan, command.reason.as_ref(), command.acknowledge)
 }
@@ -43,7 +49,7 @@ pub(super) fn after_failed_gate(edit: &mut Edit, release: &Release, gate: Option
     let is_allowed = |is_automatic, trusts_anonymous| is_automatic && (is_authenticated || trusts_anonymous);
     let is_wanted = is_allowed(settings.is_automatic, settings.trusts_anonymous_reports)
         || gate.is_some_and(|gate| is_allowed(gate.auto_rollback, gate.trust_anonymous_reports));
-    match is_wanted.then(|| rollback::plan(edit.before(), release, Target::Default, false)) {
+    match is_wanted.then(|| rollback::plan_at(edit.settings.cluster_version, edit.before(), release, Target::Default, false)) {
         Some(Ok(plan)) => apply(edit, &plan, Some(&release.rollout.reason), false),
         Some(Err(_)) | None => Ok(()),
     }
@@ -64,7 +70,15 @@ pub(super) fn set_halted(edit: &mut Edit, release: &Release, is_halted: bool) ->
 pub(crate) fn needs_no_review(state: &State, command: &Rollback, edit: &Edit) -> bool {
     let Some(release) = state.catalog().releases().get(&command.release).map(|stored| &stored.body) else { return false };
     let window = state.trust().rollback_settings(&release.product).without_review_for;
-    let plan = || rollback::plan(state.catalog(), release, Target::Planned(&command.to), command.acknowledge);
+    let plan = || {
+        rollback::plan_at(
+            edit.settings.cluster_version,
+            state.catalog(),
+            release,
+            Target::Planned(&command.to),
+            command.acknowledge,
+        )
+    };
     // The copy with which an environment starts is as old as its origin.
     let is_split_off = tidegate_model::environment::parent(state.catalog(), &release.product, &release.cohort).is_some();
     let origin = release.id.as_str().rsplit_once('@').filter(|_| is_split_off).map(|(id, _)| state.catalog().releases().get(id));

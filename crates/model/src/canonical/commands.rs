@@ -55,6 +55,7 @@ impl Canonical for Command {
             Self::PruneReleases(prune) => (10, prune),
             Self::Retention(change) => (11, change),
             Self::Merge(manifests) => (12, manifests),
+            Self::Acknowledge => return 13_u8.encode(out),
         };
         tagged.encode(out);
     }
@@ -107,7 +108,6 @@ encode_variants! {
         10 Enable,
         11 Clear { device },
         12 Promote { to, new_id, keep_version },
-        13 Acknowledge,
     }
     StepAction {
         1 Fire,

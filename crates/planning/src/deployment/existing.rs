@@ -58,8 +58,7 @@ fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan)
         continuous::has_stages(catalog, release) && !matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack);
     // A draft without a policy would get the default one, whatever the request says.
     let lacks_policy = revision == 0 && !release.linked && !matches!(release.place, GraphPlacement::Before(_));
-    let needs_stages = is_limited && !request.wanted.insert_unphased && (request.names_targets() || lacks_policy);
-    if !needs_stages {
+    if !is_limited || request.wanted.insert_unphased {
         return Ok(());
     }
     let wanted = policy::choose(request, &mut plan.notices)?;

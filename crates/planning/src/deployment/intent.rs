@@ -53,8 +53,6 @@ pub struct NewRelease {
     pub public: bool,
     /// Refuse to add the release to an existing product.
     pub new_product: bool,
-    /// Use the defaults of `release create` instead of those of `deploy`.
-    pub manual: bool,
     /// A failed gate rolls the release back.
     pub auto_rollback: bool,
     /// It does so even if reports are not authenticated.
@@ -98,7 +96,6 @@ impl NewRelease {
             protocols: BTreeSet::new(),
             public: false,
             new_product: false,
-            manual: false,
             auto_rollback: false,
             trust_anonymous_reports: false,
             no_rollback: None,
@@ -132,8 +129,6 @@ impl NewRelease {
             ("deadline", "needs ask")
         } else if self.supersede && self.draft {
             ("supersede", "must not be combined with draft")
-        } else if self.manual && self.bake.is_none() && (self.max_failure_share.is_some() || self.min_sample.is_some()) {
-            ("manual", "needs a bake time for gate settings")
         } else {
             return self.selector.validate().into_iter().next().map_or(Ok(()), |invalid| Err(invalid.within("selector")));
         };

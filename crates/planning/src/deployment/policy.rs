@@ -73,7 +73,6 @@ fn build(request: &Request<'_>) -> Result<DefaultPolicy, Invalid> {
     let staging = Staging {
         stages: wanted.stages.as_deref().map(staging::parse_stages).transpose()?,
         bake: wanted.bake.unwrap_or(DEFAULT_BAKE),
-        is_manual: wanted.manual && wanted.bake.is_none() && (wanted.stages.is_some() || request.names_targets()),
         max_failure_share: wanted.max_failure_share,
         min_sample: wanted.min_sample,
         selector: environment.selector.clone(),

@@ -51,7 +51,7 @@ impl<'a> Request<'a> {
         let own = board.map_or_else(|| Ok(target.clone()), |name| target.of_board(name))?;
         let stored = own.bundle_id(&version).ok().and_then(|id| cx.catalog.bundles().get(&id)?.body.version.clone());
         let version = stored.filter(|it| target.scheme.is_same(it.as_str(), version.as_str())).unwrap_or(version);
-        let is_routed = !wanted.manual && wanted.cohort.is_none();
+        let is_routed = wanted.cohort.is_none();
         // A draft must not move devices, and a cohort counts as split off only with a derived release ID.
         let may_split = !wanted.draft && wanted.id.is_none() && board.is_none();
         let own = is_routed.then(|| targeting::environment(cx.catalog, &target, &wanted.selector, &version, cx.now)).flatten();
@@ -71,11 +71,6 @@ impl<'a> Request<'a> {
         };
         let release = wanted.id.clone().map_or_else(|| targeting::release_id(cx.catalog, &environment.target, &version), Ok)?;
         Ok(Self { wanted, cx, environment, source, version, release, product })
-    }
-
-    /// Whether the request says who gets the release. A plain `release create` does not.
-    pub fn names_targets(&self) -> bool {
-        !self.wanted.manual || !self.wanted.selector.is_everybody()
     }
 
     /// Whether the request asks for a ramp, or leaves the stages open for clients that cannot report.

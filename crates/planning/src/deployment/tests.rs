@@ -282,7 +282,6 @@ fn an_intent_survives_the_wire() {
         protocols: [Protocol::Ddi.into()].into(),
         new_product: true,
         public: true,
-        manual: true,
         ..to("1.0.0", "test")
     };
     for intent in [full.into(), new("1.0.0").into(), step("r1", promote())] {

@@ -26,11 +26,6 @@ pub fn is_idle(catalog: &Catalog, release: &Release) -> bool {
     lacks_devices(release) && of_version(catalog, release).is_ok_and(|all| !all.into_iter().all(lacks_devices))
 }
 
-/// The releases that a pause of all boards stops.
-pub fn to_pause<'r>(releases: impl IntoIterator<Item = &'r Release>) -> Vec<&'r Release> {
-    releases.into_iter().filter(|it| matches!(it.rollout.state, RolloutState::Active | RolloutState::Completed)).collect()
-}
-
 /// The releases that a resume of all boards continues, and those that stay paused because their failed gate is not acknowledged.
 pub fn to_resume<'r>(releases: impl IntoIterator<Item = &'r Release>, acknowledge: bool) -> (Vec<&'r Release>, Vec<&'r Release>) {
     let paused = releases.into_iter().filter(|it| it.rollout.state == RolloutState::Paused);

@@ -35,8 +35,14 @@ impl Selection {
         let mut lagging = self.find(catalog, board, Some(RolloutState::RolledBack))?.releases;
         lagging.retain(|it| or_target(it) != *it && !found.releases.contains(it));
         found.releases.extend(lagging);
+        // A cohort that follows another is usually meant by that one, but it can have a pause of its own.
+        let is_unscoped = self.version.is_none() && self.cohort.is_none() && self.environment.is_none() && board.is_none();
+        let mut followers = Vec::from_iter(self.in_scope(catalog, None, &[]).filter(|_| is_unscoped));
+        followers.retain(|it| it.next.is_none() && it.rollout.state == RolloutState::Paused && super::is_follower(catalog, it));
+        followers.retain(|it| !found.releases.contains(it));
         match found {
-            Found { releases: all, ambiguity: Some(_) } => {
+            Found { releases: mut all, ambiguity } if ambiguity.is_some() || !followers.is_empty() => {
+                all.extend(followers);
                 let mut paused = Vec::from_iter(all.into_iter().map(or_target));
                 paused.retain(|it| it.rollout.state == RolloutState::Paused);
                 let own = BTreeSet::from_iter(paused.iter().map(|it| &it.cohort));

@@ -4,9 +4,16 @@ use std::collections::BTreeSet;
 
 use tidegate_eligibility::copies;
 use tidegate_machine::environments;
-use tidegate_model::{Catalog, Invalid, Release, RolloutState, StageState, board, continuous};
+use tidegate_machine::limits::BATCH_MAX;
+use tidegate_model::{
+    Catalog, Command, Invalid, Release, RolloutState, StageState, Transition, Verb, abridged, board, continuous,
+};
 
-use super::Selection;
+use super::{Selection, cohorts};
+use crate::promotion::is_promotable;
+
+/// Releases that a notice names. The others are counted.
+const NAMED_MAX: usize = 5;
 
 /// The releases that a pause is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +22,48 @@ pub struct Pause<'c> {
     pub releases: Vec<&'c Release>,
     /// The finished ones that stay on offer, because a rollback of the others can lead to their copies.
     pub ways_back: Vec<&'c Release>,
+}
+
+impl Pause<'_> {
+    /// The writes that stop those of the releases which are not stopped yet.
+    pub fn commands(&self, reason: Option<&str>) -> Vec<Command> {
+        let step = |it: &&Release| {
+            Command::Transition(Transition { reason: reason.map(str::to_owned), ..Transition::new(it.id.clone(), Verb::Pause) })
+        };
+        let steps = Vec::from_iter(self.releases.iter().filter(|it| is_live(it)).map(step));
+        steps
+            .chunks(BATCH_MAX)
+            .map(|steps| if let [one] = steps { one.clone() } else { Command::Batch(steps.to_vec()) })
+            .collect()
+    }
+
+    /// The releases that it stops beyond its environment, the rollbacks that it interrupts, and those that it leaves in effect or possible.
+    pub fn notices(&self, catalog: &Catalog, scope: &Selection) -> Vec<String> {
+        let names = BTreeSet::from_iter(scope.environment.clone());
+        let shared = self.releases.iter().filter(|it| !names.is_empty() && !environments::is_only_for(catalog, it, &names));
+        let shared = shared.map(|it| format!("warning: {} is for other environments too, and is paused for all of them", it.id));
+        let (returning, interrupted): (Vec<_>, Vec<_>) =
+            self.releases.iter().filter_map(|it| Some((&cohorts::returning_to(catalog, it)?.id, &it.id))).unzip();
+        let waiting = (!returning.is_empty()).then(|| {
+            let [returning, interrupted] = [returning, interrupted].map(|ids| abridged(ids.iter(), NAMED_MAX).to_string());
+            format!("warning: the rollback of {returning} waits until you resume {interrupted}")
+        });
+        let is_meant = |it: &&Release| {
+            let cohort = board::without_board(catalog, &it.product, &it.cohort);
+            it.product == scope.product && scope.version.is_none() && scope.cohort.iter().all(|own| own == cohort)
+        };
+        let named = self.releases.iter().filter_map(|it| Some(&catalog.releases().get(it.rollout.revert_to.as_ref()?)?.body));
+        let targets = cohorts::targets(catalog).filter(is_meant).chain(named);
+        let targets = targets.filter(|it| is_promotable(it) && !self.releases.contains(it));
+        let in_effect = BTreeSet::from_iter(targets.map(|it| cohorts::flags(catalog, it)));
+        let possible = BTreeSet::from_iter(self.ways_back.iter().map(|it| cohorts::flags(catalog, it)));
+        let possible = possible.difference(&in_effect).map(|flags| {
+            format!("the version that a rollback can lead to stays on offer; to stop that too: tidegate pause {flags}")
+        });
+        let continuing =
+            in_effect.iter().map(|flags| format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
+        shared.chain(waiting).chain(continuing).chain(possible).collect()
+    }
 }
 
 impl Selection {
@@ -32,7 +81,7 @@ impl Selection {
         // A pause stops the copies of a release too.
         let stopped = BTreeSet::from_iter(releases.iter().flat_map(|it| copies(catalog, &it.id)));
         releases.retain(|it| !stopped.contains(&it.id));
-        Ok(Pause { releases, ways_back: super::boards::to_pause(ways_back) })
+        Ok(Pause { releases, ways_back: ways_back.into_iter().filter(|it| is_live(it)).collect() })
     }
 
     /// The published releases of the environment, cohort or board. `named` are the newest of them.
@@ -53,6 +102,10 @@ impl Selection {
         let all = catalog.releases().values().map(|stored| &stored.body);
         all.filter(|it| it.linked && it.product == self.product).filter(is_in_scope)
     }
+}
+
+fn is_live(release: &Release) -> bool {
+    matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed)
 }
 
 fn is_finished(Release { rollout, .. }: &Release) -> bool {

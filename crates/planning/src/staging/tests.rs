@@ -26,11 +26,8 @@ fn the_built_in_policy_is_an_ordinary_manifest() {
 
 #[test]
 fn explicit_stages_keep_their_shares_and_get_the_same_gate() {
-    for (is_manual, gate) in [(false, GATE.to_owned()), (true, format!("{GATE}, manual: true"))] {
-        let stages = format!("{{name: few, exposure: {{percent: 2}}, gate: {{{gate}}}}}, {{name: all, gate: {{{gate}}}}}");
-        let made = Staging { is_manual, ..staging(Some("few=2,all=100")) }.adaptive(300);
-        assert_eq!(made, template(policy(&stages).stages, !is_manual));
-    }
+    let stages = format!("{{name: few, exposure: {{percent: 2}}, gate: {{{GATE}}}}}, {{name: all, gate: {{{GATE}}}}}");
+    assert_eq!(staging(Some("few=2,all=100")).adaptive(300), template(policy(&stages).stages, true));
 }
 
 #[test]

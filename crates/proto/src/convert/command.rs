@@ -34,6 +34,7 @@ impl From<&Command> for wire::Command {
         let op = match value {
             Command::Apply(documents) => Op::Apply(wire::Apply { documents: documents.iter().map(Into::into).collect() }),
             Command::Merge(manifests) => Op::Merge(wire::Merge { manifests: manifests.iter().map(Into::into).collect() }),
+            Command::Acknowledge => Op::Acknowledge(wire::Unit {}),
             Command::Transition(transition) => Op::Transition(transition.into()),
             Command::Delete(delete) => Op::Delete(delete.into()),
             Command::Batch(commands) => Op::Batch(wire::Batch { commands: commands.iter().map(Into::into).collect() }),
@@ -61,6 +62,7 @@ impl TryFrom<wire::Command> for Command {
         Ok(match alternative("op", value.op)? {
             Op::Apply(apply) => Self::Apply(inners("documents", apply.documents)?),
             Op::Merge(merge) => Self::Merge(inners("manifests", merge.manifests)?),
+            Op::Acknowledge(_) => Self::Acknowledge,
             Op::Transition(transition) => Self::Transition(inner("transition", transition)?),
             Op::Delete(delete) => Self::Delete(inner("delete", delete)?),
             Op::Batch(batch) => Self::Batch(batch_of(batch.commands)?),
@@ -131,7 +133,6 @@ oneof! {
         Enable,
         Clear("clear": Clear { device }),
         Promote("promote": Promote { to, new_id, keep_version }),
-        Acknowledge,
     }
 }
 

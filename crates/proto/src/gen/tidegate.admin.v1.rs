@@ -5813,10 +5813,6 @@ pub struct NewRelease {
     /// Refuse to add the release to an existing product.
     #[prost(bool, tag = "16")]
     pub new_product: bool,
-    /// The defaults of `tidegate release create`: no stages unless a field or the cohort asks for them, manual stages without `bake_ms`,
-    /// and no cohorts for environments.
-    #[prost(bool, tag = "17")]
-    pub manual: bool,
     /// A failed gate rolls the release back. It needs device identity for reports, or the next field.
     #[prost(bool, tag = "18")]
     pub auto_rollback: bool,
@@ -7151,7 +7147,7 @@ pub mod device_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Ingests install events; one invalid event rejects all. From cluster version 3, they are deduplicated and stored on a majority
+        /// Ingests install events; one invalid event rejects all. They are deduplicated and stored on a majority
         /// before the response. Before that, nodes hold them in memory.
         pub async fn record_install_event(
             &mut self,
@@ -7237,7 +7233,7 @@ pub mod device_service_server {
             tonic::Response<super::CheckForUpdateResponse>,
             tonic::Status,
         >;
-        /// Ingests install events; one invalid event rejects all. From cluster version 3, they are deduplicated and stored on a majority
+        /// Ingests install events; one invalid event rejects all. They are deduplicated and stored on a majority
         /// before the response. Before that, nodes hold them in memory.
         async fn record_install_event(
             &self,
@@ -8955,7 +8951,6 @@ pub struct GetFleetUsageResponse {
     /// The revision of the cluster's settings, for compare-and-set.
     #[prost(uint64, tag = "4")]
     pub settings_version: u64,
-    /// Limits need cluster version 6.
     #[prost(uint32, tag = "5")]
     pub cluster_version: u32,
 }
@@ -9368,7 +9363,6 @@ pub mod fleet_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Erases devices: their records, what they reported, their holds, and their keys in overrides. Idempotent; after an error, repeat it.
-        /// Needs cluster version 6.
         pub async fn forget_devices(
             &mut self,
             request: impl tonic::IntoRequest<super::ForgetDevicesRequest>,
@@ -9475,7 +9469,6 @@ pub mod fleet_service_server {
             tonic::Status,
         >;
         /// Erases devices: their records, what they reported, their holds, and their keys in overrides. Idempotent; after an error, repeat it.
-        /// Needs cluster version 6.
         async fn forget_devices(
             &self,
             request: tonic::Request<super::ForgetDevicesRequest>,
@@ -13424,8 +13417,7 @@ pub mod retention_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Deletes old releases with their files. A release that a device runs, must pass through or would roll back to is always kept. All calls
-    /// that write need cluster version 8.
+    /// Deletes old releases with their files. A release that a device runs, must pass through or would roll back to is always kept.
     #[derive(Debug, Clone)]
     pub struct RetentionServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -13607,8 +13599,7 @@ pub mod retention_service_server {
             request: tonic::Request<super::SetRetentionRequest>,
         ) -> std::result::Result<tonic::Response<super::Retention>, tonic::Status>;
     }
-    /// Deletes old releases with their files. A release that a device runs, must pass through or would roll back to is always kept. All calls
-    /// that write need cluster version 8.
+    /// Deletes old releases with their files. A release that a device runs, must pass through or would roll back to is always kept.
     #[derive(Debug)]
     pub struct RetentionServiceServer<T> {
         inner: Arc<T>,
@@ -13865,6 +13856,43 @@ pub mod retention_service_server {
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PauseRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// Each of these limits what is paused.
+    #[prost(string, optional, tag = "2")]
+    pub environment: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "3")]
+    pub cohort: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "4")]
+    pub board: ::core::option::Option<::prost::alloc::string::String>,
+    /// A version or a release ID.
+    #[prost(string, optional, tag = "5")]
+    pub version: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "6")]
+    pub reason: ::core::option::Option<::prost::alloc::string::String>,
+    /// Idempotency key.
+    #[prost(string, tag = "7")]
+    pub request_id: ::prost::alloc::string::String,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PauseResponse {
+    /// The releases in the scope. None of them is offered any more.
+    #[prost(string, repeated, tag = "1")]
+    pub releases: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The releases that this call has stopped.
+    #[prost(string, repeated, tag = "2")]
+    pub paused: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The objects and warnings of the writes.
+    #[prost(message, optional, tag = "3")]
+    pub outcome: ::core::option::Option<super::super::types::v1::Outcome>,
+    /// What the pause means for other environments, and for rollbacks.
+    #[prost(string, repeated, tag = "4")]
+    pub notices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RollbackRequest {
     #[prost(string, tag = "1")]
     pub product: ::prost::alloc::string::String,
@@ -14008,7 +14036,7 @@ pub mod rollback_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Returns devices to a version that worked.
+    /// Stops rollouts, and returns devices to a version that worked.
     #[derive(Debug, Clone)]
     pub struct RollbackServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -14077,6 +14105,29 @@ pub mod rollback_service_client {
         pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
+        }
+        /// Stops every unfinished rollout of a product, and the latest release of each cohort, environment and board. Rollbacks continue.
+        /// It needs no review, and repeating it changes nothing.
+        pub async fn pause(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PauseRequest>,
+        ) -> std::result::Result<tonic::Response<super::PauseResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.RollbackService/Pause",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidegate.admin.v1.RollbackService", "Pause"));
+            self.inner.unary(req, path, codec).await
         }
         /// Stops a release, and sends its devices back. If they cannot go back, it only pauses the release, and sets `refusal`.
         /// REVIEW_REQUIRED: the release is withdrawn, and the rest is a proposal. Repeating the call never goes back further.
@@ -14166,7 +14217,7 @@ pub mod rollback_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Replaces them. It needs the role admin, and cluster version 8.
+        /// Replaces them. It needs the role admin.
         pub async fn set_rollback_settings(
             &mut self,
             request: impl tonic::IntoRequest<super::SetRollbackSettingsRequest>,
@@ -14211,6 +14262,12 @@ pub mod rollback_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with RollbackServiceServer.
     #[async_trait]
     pub trait RollbackService: std::marker::Send + std::marker::Sync + 'static {
+        /// Stops every unfinished rollout of a product, and the latest release of each cohort, environment and board. Rollbacks continue.
+        /// It needs no review, and repeating it changes nothing.
+        async fn pause(
+            &self,
+            request: tonic::Request<super::PauseRequest>,
+        ) -> std::result::Result<tonic::Response<super::PauseResponse>, tonic::Status>;
         /// Stops a release, and sends its devices back. If they cannot go back, it only pauses the release, and sets `refusal`.
         /// REVIEW_REQUIRED: the release is withdrawn, and the rest is a proposal. Repeating the call never goes back further.
         async fn rollback(
@@ -14236,7 +14293,7 @@ pub mod rollback_service_server {
             tonic::Response<super::RollbackSettings>,
             tonic::Status,
         >;
-        /// Replaces them. It needs the role admin, and cluster version 8.
+        /// Replaces them. It needs the role admin.
         async fn set_rollback_settings(
             &self,
             request: tonic::Request<super::SetRollbackSettingsRequest>,
@@ -14245,7 +14302,7 @@ pub mod rollback_service_server {
             tonic::Status,
         >;
     }
-    /// Returns devices to a version that worked.
+    /// Stops rollouts, and returns devices to a version that worked.
     #[derive(Debug)]
     pub struct RollbackServiceServer<T> {
         inner: Arc<T>,
@@ -14322,6 +14379,50 @@ pub mod rollback_service_server {
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
             match req.uri().path() {
+                "/tidegate.admin.v1.RollbackService/Pause" => {
+                    #[allow(non_camel_case_types)]
+                    struct PauseSvc<T: RollbackService>(pub Arc<T>);
+                    impl<
+                        T: RollbackService,
+                    > tonic::server::UnaryService<super::PauseRequest> for PauseSvc<T> {
+                        type Response = super::PauseResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PauseRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RollbackService>::pause(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PauseSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/tidegate.admin.v1.RollbackService/Rollback" => {
                     #[allow(non_camel_case_types)]
                     struct RollbackSvc<T: RollbackService>(pub Arc<T>);
@@ -16334,7 +16435,7 @@ pub mod trust_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Writes need cluster version 7, and reads are linearizable. Under review, any write of any service can fail with REVIEW_REQUIRED;
+    /// Reads are linearizable. Under review, any write of any service can fail with REVIEW_REQUIRED;
     /// the refusal's current_version is then the id of the proposal.
     #[derive(Debug, Clone)]
     pub struct TrustServiceClient<T> {
@@ -16656,7 +16757,7 @@ pub mod trust_service_server {
             request: tonic::Request<super::LoginRequest>,
         ) -> std::result::Result<tonic::Response<super::LoginResponse>, tonic::Status>;
     }
-    /// Writes need cluster version 7, and reads are linearizable. Under review, any write of any service can fail with REVIEW_REQUIRED;
+    /// Reads are linearizable. Under review, any write of any service can fail with REVIEW_REQUIRED;
     /// the refusal's current_version is then the id of the proposal.
     #[derive(Debug)]
     pub struct TrustServiceServer<T> {

@@ -252,31 +252,30 @@ pub struct Gate {
     /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     #[prost(string, optional, tag = "13")]
     pub site: ::core::option::Option<::prost::alloc::string::String>,
-    /// Accounts for every device and sizes the sample to the fleet. Needs the sequential test, a deadline and cluster version 6.
+    /// Accounts for every device and sizes the sample to the fleet. Needs the sequential test and a deadline.
     #[prost(bool, tag = "14")]
     pub adaptive: bool,
-    /// The gate can fail, but only an operator passes the stage. Needs cluster version 6.
+    /// The gate can fail, but only an operator passes the stage.
     #[prost(bool, tag = "15")]
     pub manual: bool,
-    /// A failure of the gate rolls the release back, if reports are authenticated. Needs cluster version 8.
+    /// A failure of the gate rolls the release back, if reports are authenticated.
     #[prost(bool, tag = "16")]
     pub auto_rollback: bool,
     /// It does so even if they are not.
     #[prost(bool, tag = "17")]
     pub trust_anonymous_reports: bool,
-    /// Needs cluster version 8.
     #[prost(message, optional, tag = "18")]
     pub prometheus: ::core::option::Option<PrometheusQuery>,
-    /// An adaptive gate takes its time limits, its usual failure rate and its slices from the fleet. Needs cluster version 8.
+    /// An adaptive gate takes its time limits, its usual failure rate and its slices from the fleet.
     #[prost(bool, tag = "19")]
     pub learn: bool,
-    /// An adaptive gate stays on after the rollout has completed. Needs cluster version 8.
+    /// An adaptive gate stays on after the rollout has completed.
     #[prost(bool, tag = "20")]
     pub continuous: bool,
-    /// The changes of device metrics that fail an adaptive gate: "latency_ms=+20%", "uptime=-10%" or "restarts=ignore". Needs cluster version 8.
+    /// The changes of device metrics that fail an adaptive gate: "latency_ms=+20%", "uptime=-10%" or "restarts=ignore".
     #[prost(string, repeated, tag = "21")]
     pub metrics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// How many devices of the cohort may update at a time: "3" or "25%". Needs cluster version 8.
+    /// How many devices of the cohort may update at a time: "3" or "25%".
     #[prost(string, optional, tag = "22")]
     pub max_unavailable: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -1978,7 +1977,7 @@ pub struct OpenEnrolment {
 /// A command is applied atomically.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Command {
-    #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub op: ::core::option::Option<command::Op>,
 }
 /// Nested message and enum types in `Command`.
@@ -1999,12 +1998,13 @@ pub mod command {
         Token(super::TokenChange),
         #[prost(message, tag = "7")]
         Steer(super::Steer),
-        /// From cluster version 6. Older nodes refuse it.
         #[prost(message, tag = "8")]
         CascadeDelete(super::CascadeDelete),
-        /// From cluster version 9.
         #[prost(message, tag = "9")]
         Merge(super::Merge),
+        /// Lets the other commands of its batch offer versions to more devices, although they have failed. It changes nothing.
+        #[prost(message, tag = "10")]
+        Acknowledge(super::Unit),
     }
 }
 /// Creates and updates objects. The result is validated, so forward references are allowed.
@@ -2097,7 +2097,7 @@ pub struct Transition {
     pub reason: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(
         oneof = "transition::Verb",
-        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
+        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"
     )]
     pub verb: ::core::option::Option<transition::Verb>,
 }
@@ -2129,9 +2129,6 @@ pub mod transition {
         Clear(super::Clear),
         #[prost(message, tag = "22")]
         Promote(super::Promote),
-        /// Lets the other commands of its batch offer the release's version to more devices, although it has failed. It changes nothing.
-        #[prost(message, tag = "23")]
-        Acknowledge(super::Unit),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2345,7 +2342,6 @@ pub struct SettingsChange {
     pub audit_records_max: ::core::option::Option<u64>,
     #[prost(uint32, optional, tag = "4")]
     pub cluster_version: ::core::option::Option<u32>,
-    /// From cluster version 6. Older nodes ignore it, so check the cluster version first.
     #[prost(message, optional, tag = "5")]
     pub fleet_limits: ::core::option::Option<FleetLimitsChange>,
     /// Excludes the other fields. Older nodes ignore it, so prefer Command.cascade_delete.

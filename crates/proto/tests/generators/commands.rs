@@ -107,7 +107,6 @@ fn verb() -> BoxedStrategy<Verb> {
         Just(Verb::Discard),
         Just(Verb::Disable),
         Just(Verb::Enable),
-        Just(Verb::Acknowledge),
         device_key().prop_map(|device| Verb::Clear { device }),
         (cohort_id(), maybe(release_id()), any::<bool>()).prop_map(|(to, new_id, keep_version)| Verb::Promote {
             to,

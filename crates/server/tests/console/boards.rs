@@ -29,6 +29,17 @@ async fn start_boards() -> (Cluster, Browser) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_product_is_paused_as_a_whole() {
+    let (cluster, mut browser) = start_boards().await;
+    let page = browser.get(PRODUCT).await.expect(200, &["Pause everything"]);
+    let pause = [("product", "gw")];
+    browser.submit(&page, "/pause", &pause).await.expect(200, &["Paused 2 rollouts", "!Pause everything"]);
+    browser.submit(&page, "/pause", &pause).await.expect(200, &["already stopped"]);
+    browser.submit(&page, "/pause", &[("product", "none")]).await.expect(404, &["does not exist"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_boards_are_paused_resumed_and_rolled_back_together() {
     let (cluster, mut browser) = start_boards().await;
     let page = browser.get(PRODUCT).await.expect(200, &["Pause all boards of 2.0.0 in ", "!>Resume all boards<"]);

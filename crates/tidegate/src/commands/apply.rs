@@ -16,7 +16,7 @@ use crate::output::{columns, map, note, number, print, text};
 
 /// Applies all documents as one log entry, or previews that.
 pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcome {
-    let mut manifests = Manifests::read(client, &arguments.files).await?;
+    let mut manifests = Manifests::read(client, &arguments.files, arguments.known_failure).await?;
     if let Some(expected) = arguments.expected_version {
         let [manifest] = manifests.documents.as_mut_slice() else {
             return Err(Failure::usage("--expected-version requires exactly one document"));
@@ -52,7 +52,7 @@ pub async fn diff(client: &Client, output: Output, arguments: &Diff) -> Outcome 
 
 /// Returns the number of objects that would change. The cluster merges them in a dry run, so the diff is what `apply` would do.
 async fn show_changes(client: &Client, output: Output, arguments: &Diff) -> Outcome<usize> {
-    let manifests = Manifests::read(client, &arguments.files).await?;
+    let manifests = Manifests::read(client, &arguments.files, arguments.known_failure).await?;
     if arguments.exit_code && manifests.documents.is_empty() {
         return Err(Failure::usage("the manifests have no document, so there is nothing to compare"));
     }

@@ -200,7 +200,7 @@ fn note_next_steps(config: &Config) {
 fn report_precautions(config: &Config, flags: &EpochOptions, cluster: &NewCluster, inventory: &Inventory) {
     note("warning: later pauses, withdrawals, recalls, holds and token revocations are lost; repeat them");
     if !inventory.active_rollouts.is_empty() {
-        note("paused the active rollouts; after review: tidegate resume PRODUCT");
+        note("paused the active rollouts; after review, for each: tidegate rollout resume RELEASE");
     }
     for hold in &cluster.freezes {
         note(format!("froze a product; after review: tidegate delete hold {hold}"));

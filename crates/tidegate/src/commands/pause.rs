@@ -1,69 +1,45 @@
 //! `pause` and `resume`, for the releases of a product. Repeating them changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use tidegate_client::{Client, Run};
-use tidegate_machine::Code;
+use tidegate_client::admin::v1::{PauseRequest, PauseResponse};
+use tidegate_client::{Client, Error, Run, Written};
 use tidegate_machine::limits::BATCH_MAX;
-use tidegate_model::{Command, Release, RolloutState, Transition, Verb, board};
+use tidegate_model::{Command, Release, RolloutState, Transition, Verb};
 use tidegate_planning::plural;
-use tidegate_planning::promotion::is_promotable;
-use tidegate_planning::rollback::{Pause, boards, cohorts};
+use tidegate_planning::rollback::boards;
 
 use super::backup::abridged;
-use super::rollout::{render, rollout};
+use super::rollout::{self, render, rollout};
 use super::{apply, which};
 use crate::cli::rollback::{Resume, Which};
 use crate::cli::rollout::IfNeeded;
 use crate::cli::{Acknowledge, Output, Rollout, TransitionArgs};
+use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
-/// A gate or another operator may stop one of the releases first, which fails the write for all of them.
-const ATTEMPTS_MAX: usize = 5;
-
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (mut which, mut attempts) = (which.clone(), 1);
-    loop {
-        match pause_once(client, output, &which).await {
-            Err(Failure::Refused(message))
-                if message.starts_with(Code::IllegalTransition.as_str()) && attempts < ATTEMPTS_MAX => {}
-            outcome => return outcome,
-        }
-        // The rejection has used up the request ID.
-        (which.request.request_id, attempts) = (None, attempts + 1);
-    }
-}
-
-async fn pause_once(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (selection, catalog) = which::read(client, which).await?;
-    let Pause { releases: paused, ways_back } = selection.to_pause(&catalog, which.board.as_deref()).map_err(Failure::usage)?;
-    let cohort_of = |it: &Release| board::without_board(&catalog, &it.product, &it.cohort).clone();
-    match (&paused[..], &boards::to_pause(paused.iter().copied())[..]) {
-        ([one], _) | (_, [one]) => {
-            let (on, repeat) = (transition_args(which, one), IfNeeded { if_needed: true });
-            rollout(client, output, &Rollout::Pause { on, repeat }).await?;
-        }
-        (_, []) => note_unchanged(&paused),
-        (_, live) => {
-            transition_all(client, output, which, live, (|_| vec![Verb::Pause], "paused"), Acknowledge::default()).await?
+    let Which { env, cohort, board, number, reason, .. } = which.clone();
+    let mut request = PauseRequest::default();
+    (request.product, request.environment, request.cohort) = (which.product().to_owned(), env, cohort);
+    (request.board, request.version, request.reason) = (board, number, reason);
+    let PauseResponse { releases, paused, outcome, notices, .. } =
+        client.pause(request, &request_id(client, &which.request)?).await.map_err(|error| match error {
+            Error::Refused(refusal) if refusal.code == "INVALID_REQUEST" => Failure::usage(refusal.message),
+            error => error.into(),
+        })?;
+    let written = Written::try_from(outcome.unwrap_or_default())?;
+    match (&paused[..], &releases[..]) {
+        ([one], _) => rollout::report_paused(output, one, written)?,
+        ([], [one]) => rollout::report_stopped(client, output, one).await?,
+        ([], all) => note(format!("nothing was changed: {} are stopped already", abridged(all))),
+        (all, _) => {
+            apply::report(output, &written, false);
+            note(format!("paused {}", plural(all.len(), "rollout")));
         }
     }
-    let (returning, targets): (Vec<_>, Vec<_>) =
-        paused.iter().filter_map(|it| Some((&cohorts::returning_to(&catalog, it)?.id, &it.id))).unzip();
-    if !returning.is_empty() {
-        note(format!("warning: the rollback of {} waits until you resume {}", abridged(&returning), abridged(&targets)));
-    }
-    let is_meant = |it: &&Release| selection.version.is_none() && selection.cohort.iter().all(|own| *own == cohort_of(it));
-    let named = paused.iter().filter_map(|it| Some(&catalog.releases().get(it.rollout.revert_to.as_ref()?)?.body));
-    let targets = cohorts::targets(&catalog).filter(is_meant).chain(named).filter(|it| is_promotable(it) && !paused.contains(it));
-    let in_effect = BTreeSet::from_iter(targets.map(|it| cohorts::flags(&catalog, it)));
-    for flags in &in_effect {
-        note(format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));
-    }
-    for flags in BTreeSet::from_iter(ways_back.iter().map(|it| cohorts::flags(&catalog, it))).difference(&in_effect) {
-        note(format!("the version that a rollback can lead to stays on offer; to stop that too: tidegate pause {flags}"));
-    }
+    notices.iter().for_each(note);
     Ok(())
 }
 

@@ -136,6 +136,25 @@ async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Move
     Ok((stored.body.clone(), Moved { version: stored.version, state: Some(stored.body.rollout.state), written }))
 }
 
+/// Prints the result of a pause that has stopped one release.
+pub fn report_paused(output: Output, release: &str, written: Written) -> Outcome {
+    let release = id(release)?;
+    report(output, &release, &moved(&release, written, RolloutState::Paused), None);
+    Ok(())
+}
+
+/// Prints the result of a pause whose only release was stopped already.
+pub async fn report_stopped(client: &Client, output: Output, release: &str) -> Outcome {
+    let (release, moved) = current(client, &id(release)?).await?;
+    report_unchanged(client, output, &release, &moved).await;
+    Ok(())
+}
+
+fn moved(release: &ReleaseId, written: Written, state: RolloutState) -> Moved {
+    let own = written.objects.iter().find(|outcome| outcome.object == ObjectRef::Release(release.clone()));
+    Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(state), written }
+}
+
 async fn report_unchanged(client: &Client, output: Output, release: &Release, moved: &Moved) {
     // The table would call it ROLLED_BACK.
     if output != Output::Table || release.rollout.state != RolloutState::RolledBack {
@@ -169,10 +188,7 @@ async fn submit(
     request: &cli::RequestId,
     known_failure: Acknowledge,
 ) -> Outcome<Result<Moved, Error>> {
-    let moved = |written: Written, state| {
-        let own = written.objects.iter().find(|outcome| outcome.object == ObjectRef::Release(transition.release.clone()));
-        Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(state), written }
-    };
+    let moved = |written, state| moved(&transition.release, written, state);
     let result = if matches!(transition.verb, Verb::Publish { .. }) {
         let planned = operation::commit(client, &Intent::Transition(transition.clone()), request, known_failure).await?;
         planned.inspect(|planned| planned.print_notices(&[])).map(|planned| moved(planned.written, RolloutState::Active))

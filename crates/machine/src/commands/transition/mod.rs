@@ -57,7 +57,6 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
         Verb::Enable => set_disabled(edit, &request, Action::Enable, false),
         Verb::Clear { device } => clear(edit, &request, device),
         Verb::Promote { to, new_id, keep_version } => promote::promote(edit, &request, to, new_id.as_ref(), *keep_version),
-        Verb::Acknowledge => request.allow(Action::Acknowledge).map(drop),
     }
 }
 
@@ -65,6 +64,9 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
 pub(super) fn auto_publish(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
     let release = edit.release(release).ok_or_else(|| Cause::NotFound { object: ObjectRef::Release(release.clone()) })?;
     known_failure::check_trigger(edit, &release.body)?;
+    if crate::graph::resolve(edit, &release.body).is_ok_and(|position| position.next.is_none()) {
+        crate::version_order::require_highest(edit, &release.body)?;
+    }
     publish::publish(edit, &TransitionRequest { release, reason: String::new() }, false, false)
 }
 

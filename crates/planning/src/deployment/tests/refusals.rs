@@ -1,7 +1,7 @@
 //! A known failure stops a version, and a command stays in its scope.
 
 use tidegate_machine::known_failure::acknowledged;
-use tidegate_model::{ControllerStep, Evidence, Held, HeldCause, RolloutState, StepAction};
+use tidegate_model::{BundleId, ControllerStep, DeviceKey, Evidence, Held, HeldCause, RolloutState, StepAction};
 
 use super::*;
 use crate::rollback::Selection;
@@ -198,6 +198,65 @@ fn a_resume_leaves_what_an_earlier_pause_has_stopped() {
     cluster.transition("web-2.0.0", Verb::Pause);
     cluster.run_at(transition("web-3.0.0", Verb::Pause), NOW.plus(Span::from_secs(1))).unwrap();
     assert_eq!(ids(&selection(None, None).to_resume(cluster.catalog(), None).unwrap()), ["web-3.0.0"]);
+}
+
+#[test]
+fn a_resume_finds_the_own_pause_of_a_following_cohort() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.apply(BETA);
+    cluster.apply("{kind: cohort, id: stable, product: web, follows: beta}");
+    cluster.deploy(to("2.0.0", "beta"));
+    cluster.transition("web-beta-2.0.0", Verb::Complete);
+    cluster.steer("web-beta-2.0.0", StepAction::Follow { cohort: CohortId::new("stable").unwrap() });
+    cluster.transition("web-beta-2.0.0@stable", Verb::Pause);
+    assert_eq!(ids(&selection(None, None).to_resume(cluster.catalog(), None).unwrap()), ["web-beta-2.0.0@stable"]);
+    cluster.run_at(transition("web-beta-2.0.0", Verb::Pause), NOW.plus(Span::from_secs(1))).unwrap();
+    assert!(selection(None, None).to_resume(cluster.catalog(), None).unwrap_err().rule.contains("several paused releases"));
+}
+
+#[test]
+fn a_pause_of_one_environment_names_a_release_that_others_share() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let notices = |cluster: &Cluster, env| {
+        let scope = selection(Some(env), None);
+        scope.to_pause(cluster.catalog(), None).unwrap().notices(cluster.catalog(), &scope)
+    };
+    cluster.deploy(to("2.0.0", "test"));
+    assert_eq!(notices(&cluster, "test"), [""; 0]);
+    cluster.deploy(to("2.0.0", "prod"));
+    assert_eq!(notices(&cluster, "prod"), ["warning: web-2.0.0 is for other environments too, and is paused for all of them"]);
+}
+
+#[test]
+fn an_override_pins_devices_to_a_failed_version_only_with_an_acknowledgement() {
+    let mut cluster = Cluster::with_split();
+    cluster.steer("web-prod-3.0.0", failure());
+    let pin = |bundle: &str, devices: &[&str]| {
+        let (id, product) = (tidegate_model::OverrideId::new("pin").unwrap(), ProductId::new("web").unwrap());
+        let target = tidegate_model::OverrideTarget::Devices(devices.iter().map(|key| DeviceKey::new(key).unwrap()).collect());
+        let (bundle, starts_at, ends_at) = (BundleId::new(bundle).unwrap(), None, None);
+        let spec =
+            tidegate_model::OverrideSpec { id, product, target, bundle, starts_at, ends_at, force: true, allow_downgrade: false };
+        Command::Apply(vec![Document { spec: Spec::Override(spec), expected_version: None }])
+    };
+    cluster.run(pin("web-2.0.0", &["m1"])).unwrap();
+    cluster.assert_needs_acknowledgement(pin("web-3.0.0", &["m1"]));
+    cluster.run(pin("web-3.0.0", &["m1"])).unwrap();
+    cluster.assert_needs_acknowledgement(pin("web-3.0.0", &["m1", "m2"]));
+}
+
+#[test]
+fn a_rollback_does_not_cross_a_marked_version_that_only_another_environment_got() {
+    let mut cluster = Cluster::with_split();
+    cluster.deploy(NewRelease { no_rollback: Some("migration".to_owned()), ..to("4.0.0", "test") });
+    let plan = |cluster: &Cluster, id| crate::rollback::plan(cluster.catalog(), cluster.body(id), &Default::default()).way_back;
+    assert!(plan(&cluster, "web-prod-3.0.0").is_ok());
+    cluster.transition("web-prod-3.0.0", Verb::Complete);
+    cluster.deploy(to("4.0.1", "prod"));
+    assert!(plan(&cluster, "web-prod-4.0.1").unwrap_err().to_string().starts_with("web-4.0.0, which lies between"));
+    let (release, to) = (ReleaseId::new("web-prod-4.0.1").unwrap(), ReleaseId::new("web-prod-3.0.0").unwrap());
+    let command = tidegate_model::Rollback { release, to, others: Vec::new(), acknowledge: true, reason: None };
+    cluster.assert_refuses(Command::Rollback(command), "NO_ROLLBACK");
 }
 
 #[test]

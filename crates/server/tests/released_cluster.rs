@@ -1,4 +1,5 @@
-//! The clusters of commit 982a3aa7 open whole, raise their version, and offer what they offered. `tests/compat` describes the samples.
+//! The clusters of all releases open whole, raise their version, and offer what commit 982a3aa7 offers for them.
+//! `tests/compat` describes the samples.
 
 use std::path::Path;
 use std::time::Duration;
@@ -55,6 +56,23 @@ async fn a_backup_restores_with_its_files_and_offers_nothing_until_it_is_reviewe
     node.shutdown().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_nodes_of_earlier_releases_keep_their_offers() {
+    for commit in ["b9395c0", "411c108", "c6ae0b7"] {
+        let sample = format!("{}/../../tests/compat/node/offers-{commit}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+        let dir = unpack(&std::fs::read(sample).unwrap());
+        let read = |name| std::fs::read_to_string(dir.path().join(name)).unwrap();
+        let platform = platform_at(read("time-ms").parse().unwrap());
+        for _ in 0..2 {
+            let node = start(1, dir.path(), "127.82.3", &platform).await;
+            let version = || node.services().replica.published().unwrap().state.settings().cluster_version;
+            until("the raise", || version() == CLUSTER_VERSION_MAX).await;
+            assert_offers(&node, &recorded_offers(&read("offers.jsonl"))).await;
+            node.shutdown().await;
+        }
+    }
+}
+
 fn unpack(sample: &[u8]) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     tar::Archive::new(flate2::read::GzDecoder::new(sample)).unpack(dir.path()).unwrap();
@@ -94,8 +112,12 @@ async fn start(node: u64, dir: &Path, network: &str, platform: &Platform) -> Nod
     node
 }
 
+fn recorded_offers(recorded: &str) -> Vec<Value> {
+    recorded.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
 fn expected_offers(recorded: &str) -> Vec<Value> {
-    let mut offers: Vec<Value> = recorded.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let mut offers = recorded_offers(recorded);
     for (device, reason, offer) in CHANGED {
         let changed = offers.iter_mut().find(|it| it["request"]["device"] == device).unwrap();
         (changed["reason"], changed["offer"]) = (json!(reason), json!(offer));

@@ -177,6 +177,16 @@ async fn diff_counts_the_named_product_and_says_that_devices_are_left_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_deployment_of_boards_to_one_environment_ends_with_their_last_stage() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin");
+    let deploy = format!("deploy {0},board=pi {0},board=gw --product app --version 2.0.0 --to env=test", file.display());
+    site.run(&format!("{deploy} --no-wait"), 0).await;
+    site.run("promote app --full --reason tested", 0).await;
+    assert_has(&site.run(&format!("{deploy} --for 30s"), 0).await.1, &["boards: 2 finished"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn resume_names_the_boards_that_stay_paused() {
     let site = Site::start("").await;
     let file = site.cluster.folder.path().join("app.bin");

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{BoardRelease, RolloutSummary};
 use tidegate_client::{Client, Consistency, Error};
-use tidegate_controller::status::State;
+use tidegate_controller::status::{Cause, State};
 use tidegate_model::ProductId;
+use tidegate_planning::status::has_cause;
 
 use crate::commands::backup::abridged;
 use crate::commands::rollout::fetch;
@@ -33,7 +34,7 @@ impl Progress {
         match State::parse(&rollout.state) {
             Some(State::Paused | State::Withdrawn) => Self::Stopped,
             Some(State::Completed) => Self::Finished,
-            _ if rollout.stage_number == rollout.stage_count && rollout.sub_status == "PASSED" => Self::Finished,
+            _ if has_cause(rollout, Cause::AwaitingCompletion) => Self::Finished,
             _ if rollout.targets == Some(0) => Self::Unused,
             Some(State::Held | State::Blocked) => Self::Held,
             _ => Self::Running,

@@ -1,8 +1,8 @@
 //! Keeps a version that has failed on some devices from others, unless the command acknowledges the failure.
 
 use tidegate_model::{
-    Bundle, Catalog, Command, Feature, ObjectRef, Override, OverrideId, Policy, Release, ReleaseId, Spec, Stage, Transition,
-    Urgency, Verb, withdrawal,
+    Bundle, BundleId, Catalog, Command, ObjectRef, Override, OverrideId, Policy, ProductId, Release, ReleaseId, Spec, Stage,
+    Transition, Urgency, Verb, VersionText, withdrawal,
 };
 
 use crate::edit::Edit;
@@ -95,14 +95,17 @@ fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> R
     if offers.is_empty() || edit.settings.cluster_version < SAFE_DEFAULTS {
         return Ok(());
     }
-    let bundle_of = |id: &ReleaseId| edit.bundle(&edit.release(id)?.body.bundle);
-    let accepted = Vec::from_iter(accepted.iter().filter_map(|id| bundle_of(id)));
+    let build_of = |id: &ReleaseId| {
+        let release = &edit.release(id)?.body;
+        Some(Build::of(&edit.bundle(&release.bundle)?.body, Some(release)))
+    };
+    let accepted = Vec::from_iter(accepted.iter().filter_map(|id| build_of(id)));
     let offers = Vec::from_iter(offers.iter().filter_map(|offer| match *offer {
-        Offer::ToOwnTargets(id) | Offer::ToOthers(id) => Some((offer, ObjectRef::Release(id.clone()), bundle_of(id)?)),
+        Offer::ToOwnTargets(id) | Offer::ToOthers(id) => Some((offer, ObjectRef::Release(id.clone()), build_of(id)?)),
         Offer::Pin(id) => {
             let name = ObjectRef::Override(id.clone());
-            let bundle = edit.bundle(&edit.stored::<Override>(&name)?.body.bundle)?;
-            Some((offer, name, bundle))
+            let build = Build::of(&edit.bundle(&edit.stored::<Override>(&name)?.body.bundle)?.body, None);
+            Some((offer, name, build))
         }
     }));
     let catalog = edit.before();
@@ -110,10 +113,10 @@ fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> R
         let Some((failure, bundle)) = failure_of(failed).and_then(|it| Some((it, catalog.bundles().get(&failed.bundle)?))) else {
             continue;
         };
-        let is_failed = |other: &Bundle| is_same_version(catalog, &bundle.body, other);
+        let own = Build::of(&bundle.body, Some(failed));
         let is_own = |offer: &Offer<'_>| matches!(offer, Offer::ToOwnTargets(id) if **id == failed.id);
-        if let Some((_, name, _)) = offers.iter().find(|(offer, _, bundle)| is_failed(&bundle.body) && !is_own(offer))
-            && !accepted.iter().any(|bundle| is_failed(&bundle.body))
+        if let Some((_, name, _)) = offers.iter().find(|(offer, _, build)| own.is_same(build) && !is_own(offer))
+            && !accepted.iter().any(|build| own.is_same(build))
         {
             let rule = format!(
                 "its version has failed: {0} {failure}. Nothing was changed; see `tidegate rollout status {0}`. \
@@ -137,12 +140,23 @@ fn failure_of(Release { rollout, .. }: &Release) -> Option<&'static str> {
     }
 }
 
-/// Each board has its own bundle of a version.
-fn is_same_version(catalog: &Catalog, one: &Bundle, other: &Bundle) -> bool {
-    one.id == other.id
-        || one.version.is_some()
-            && (&one.product, &one.version) == (&other.product, &other.version)
-            && catalog.products().get(&one.product).is_some_and(|product| product.body.has(Feature::Boards))
+/// What fails as one. A version can have several bundles, such as one for each board.
+struct Build {
+    product: ProductId,
+    bundle: BundleId,
+    version: Option<VersionText>,
+}
+
+impl Build {
+    fn of(bundle: &Bundle, release: Option<&Release>) -> Self {
+        let version = release.and_then(|it| it.version.as_ref()).or(bundle.version.as_ref());
+        Self { product: bundle.product.clone(), bundle: bundle.id.clone(), version: version.cloned() }
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        self.bundle == other.bundle
+            || self.version.is_some() && (&self.product, &self.version) == (&other.product, &other.version)
+    }
 }
 
 fn was_disabled(catalog: &Catalog, id: &ReleaseId) -> bool {

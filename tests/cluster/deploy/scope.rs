@@ -15,7 +15,7 @@ async fn a_version_whose_gate_has_failed_reaches_another_cohort_only_with_acknow
         assert_has(&site.run(line, 1).await.1, &["GATE_NOT_ACKNOWLEDGED", "app-2.0.0 was stopped by its gate"]);
         assert_has(&site.run(&format!("{line} --acknowledge"), 0).await.0, &["app-prod-2.0.0"]);
     }
-    assert_has(&site.run("audit tail --lines 1", 0).await.0, &["acknowledge app-prod-2.0.0"]);
+    assert_has(&site.run("audit tail --lines 1", 0).await.0, &["complete app-prod-2.0.0; acknowledge known failures"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

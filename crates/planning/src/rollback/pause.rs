@@ -67,7 +67,7 @@ impl Pause<'_> {
 }
 
 impl Selection {
-    /// With a version, its releases. Otherwise every unfinished rollout in the scope, and the latest release of each cohort and board.
+    /// With a version, its releases. Otherwise every unfinished rollout in the scope, and the latest release of each cohort, environment and board.
     pub fn to_pause<'c>(&self, catalog: &'c Catalog, board: Option<&str>) -> Result<Pause<'c>, Invalid> {
         let named = self.find(catalog, board, Some(RolloutState::Active))?.releases;
         if self.version.is_some() {
@@ -75,7 +75,10 @@ impl Selection {
         }
         let mut all = Vec::from_iter(self.in_scope(catalog, board, &named));
         let earlier = BTreeSet::from_iter(all.iter().copied().filter(|it| it.next.is_some()).map(|it| &it.id));
-        all.retain(|it| it.next.is_none() || continuous::has_stages(catalog, it) && !is_finished(it));
+        all.retain(|it| {
+            it.next.is_none()
+                || continuous::has_stages(catalog, it) && (!is_finished(it) || is_latest_in_its_environments(catalog, it))
+        });
         let is_way_back = |it: &Release| is_finished(it) && copies(catalog, &it.id).iter().any(|id| earlier.contains(id));
         let (ways_back, mut releases): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| is_way_back(it));
         // A pause stops the copies of a release too.
@@ -102,6 +105,14 @@ impl Selection {
         let all = catalog.releases().values().map(|stored| &stored.body);
         all.filter(|it| it.linked && it.product == self.product).filter(is_in_scope)
     }
+}
+
+/// Whether the releases after it are all for other environments, so that none of their rollbacks leads to it.
+fn is_latest_in_its_environments(catalog: &Catalog, release: &Release) -> bool {
+    let next = |it: &Release| Some(&catalog.releases().get(it.next.as_ref()?)?.body);
+    let mut later = std::iter::successors(next(release), |it| next(it));
+    environments::of_release(catalog, release)
+        .is_some_and(|own| later.all(|it| environments::of_release(catalog, it).is_some_and(|other| other.is_disjoint(&own))))
 }
 
 fn is_live(release: &Release) -> bool {

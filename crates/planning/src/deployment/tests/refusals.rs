@@ -123,6 +123,24 @@ fn every_way_of_offering_a_failed_version_needs_an_acknowledgement() {
 }
 
 #[test]
+fn a_failed_version_is_refused_in_another_bundle_too() {
+    let mut cluster = Cluster::with_split();
+    cluster.steer("web-prod-3.0.0", failure());
+    cluster.apply("[{kind: bundle, id: again, product: web, version: 3.0.0}, {kind: bundle, id: plain, product: web}]");
+    for (cohort, bundle, version) in [("lab", "again", None), ("old", "plain", Some("3.0.0"))] {
+        cluster.apply(&format!("{{kind: cohort, id: {cohort}, product: web}}"));
+        let (id, product) = (ReleaseId::new(bundle).unwrap(), ProductId::new("web").unwrap());
+        let spec = ReleaseSpec::new(id, product, CohortId::new(cohort).unwrap(), BundleId::new(bundle).unwrap());
+        let spec =
+            ReleaseSpec { adopt: true, version: version.map(|text| tidegate_model::VersionText::new(text).unwrap()), ..spec };
+        cluster.assert_needs_acknowledgement(Command::Apply(vec![Document {
+            spec: Spec::Release(Box::new(spec)),
+            expected_version: None,
+        }]));
+    }
+}
+
+#[test]
 fn a_trigger_does_not_publish_a_failed_version() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.apply(BETA);
@@ -189,6 +207,19 @@ fn a_pause_stops_every_unfinished_version_and_a_resume_continues_them() {
     let resumed = |selection: Selection| ids(&selection.to_resume(cluster.catalog(), None).unwrap()).join(" ");
     assert_eq!(resumed(selection(None, None)), "web-3.0.0 web-beta-1.5.0 web-2.0.0");
     assert_eq!(resumed(selection(None, Some("stable"))), "web-3.0.0 web-2.0.0");
+}
+
+#[test]
+fn a_pause_stops_the_latest_release_of_each_environment_of_a_board() {
+    use super::boards_and_promotion::{image, with_boards};
+    let mut cluster = with_boards(&[("2.0.0", "pi")]);
+    cluster.transition("web-2.0.0:pi", Verb::Complete);
+    for (version, env) in [("3.0.0", "test"), ("4.0.0", "prod")] {
+        cluster.deploy(NewRelease { artifacts: image(version, "pi", 1).artifacts, ..to(version, env) });
+        cluster.transition(&format!("web-{version}:pi"), ADVANCE);
+    }
+    assert_eq!(cluster.body("web-3.0.0:pi").rollout.stage_state, tidegate_model::StageState::Passed);
+    assert_eq!(ids(&selection(None, None).to_pause(cluster.catalog(), None).unwrap().releases), ["web-3.0.0:pi", "web-4.0.0:pi"]);
 }
 
 #[test]

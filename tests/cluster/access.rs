@@ -46,13 +46,14 @@ async fn a_product_is_private_however_it_is_created_until_one_flag_opens_it() {
         ...
         $ echo '{kind: product, id: manifest, allow_unregistered: true, public: true}' | tidegate apply -f -
         ...
+        $ sh fetch $EDGE # retry
+        200
         $ echo 2 > g; tidegate deploy g --product app --version 2.0.0 --supersede --no-wait --yes
         ...
-        $ for p in app manifest imported; do sh ask $EDGE $p d1; done; sh fetch $EDGE # retry
-        [..] 200
+        $ for p in app manifest imported; do sh ask $EDGE $p d1; done # retry
+        [..]app-2.0.0[..] 200
         [..] 200
         [..] 401
-        200
         $ tidegate trust status | head -4
         PRODUCT ACCESS [..]
         app public [..]

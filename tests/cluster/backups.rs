@@ -163,9 +163,9 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     site.token_file = Some("new.token");
     site.restart().await;
     if bucket.is_none() {
-        let path = format!("/v1/payloads/{}", Digest(Sha256::digest(&update).into()));
+        let path = format!("/v1/payloads/{}", Digest(Sha256::digest("first").into()));
         let download = http::fetch(&site.cluster.nodes[2].addresses.device, &path, &[], TIMEOUT).await.expect("it responds");
-        assert!(download.body() == &update, "a node serves files as soon as it has joined: {}", download.status());
+        assert!(&download.body()[..] == b"first", "a node serves files as soon as it has joined: {}", download.status());
     }
     site.fails("--token-file admin.token get product", "UNAUTHENTICATED").await;
     assert!(!site.is_offered("d1").await && !site.is_offered("lab-1").await, "nothing is offered before the review");

@@ -80,15 +80,22 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
     everywhere(&cluster).await;
 
     refusals(&cluster, &path, &push).await;
+    let everywhere_answers = async |what: &str, status: u16| {
+        for listener in listeners.iter().chain([&edge.device]) {
+            let answers = || async { (http::fetch(listener, &at, &[], TIMEOUT).await.ok()?.status() == status).then_some(()) };
+            wait::until(what, TIMEOUT, answers).await;
+        }
+    };
+    cluster.run(&["pause", "pump"]).await;
+    everywhere_answers("a client that has kept the offer gets no file while it is paused", 404).await;
     let pulled = cluster.folder.path().join("pulled.bin");
     cluster.run(&["bundle", "pull", "pump-1.0.0", "--to", pulled.to_str().expect("it is text")]).await;
     assert!(std::fs::read(&pulled).expect("it was written") == bytes);
 
+    cluster.run(&["resume", "pump"]).await;
+    everywhere_answers("the file is served again", 200).await;
     cluster.run(&["bundle", "recall", "pump-1.0.0"]).await;
-    for listener in &listeners {
-        let gone = || async { (http::fetch(listener, &at, &[], TIMEOUT).await.ok()?.status() == 404).then_some(()) };
-        wait::until("a recalled file is not served", TIMEOUT, gone).await;
-    }
+    everywhere_answers("a recalled file is not served", 404).await;
 }
 
 /// A cluster with files on its own disks copies them into a bucket and takes ownership of it.

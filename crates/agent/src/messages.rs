@@ -199,6 +199,35 @@ pub struct Event {
     pub run_minutes: u32,
 }
 
+/// The step of an update that has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Phase {
+    /// The file did not arrive, or did not fit the disk.
+    Download,
+    /// The agent has refused the offer or its file.
+    Verify,
+    /// The installer has failed.
+    Install,
+    /// The new version did not start.
+    Boot,
+    /// It started, and then crashed or failed its probes.
+    Health,
+}
+
+impl Event {
+    /// The phase of a failure. The queue on disk has only the code, so the phase follows from that.
+    pub fn phase(&self) -> Option<Phase> {
+        matches!(self.kind, Kind::Failed | Kind::RolledBackLocally).then(|| match self.code.as_str() {
+            "DOWNLOAD_FAILED" | "DISK_FULL" | "DISK_FAILED" => Phase::Download,
+            "INSTALL_FAILED" | "INSTALL_TIMEOUT" | "INTERRUPTED" => Phase::Install,
+            "EXEC_FAILED" | "NOT_CONFIRMED" => Phase::Boot,
+            "CRASHED" | "UNHEALTHY" | "SUPERSEDED" => Phase::Health,
+            _ => Phase::Verify,
+        })
+    }
+}
+
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
 fn is_zero(minutes: &u32) -> bool {
     *minutes == 0
@@ -279,6 +308,20 @@ mod tests {
         let nothing =
             tidegate_check::CheckResponse { target_release: None, target_bundle: None, version: None, artifacts: &[], ..sent };
         assert_eq!(serde_json::from_str::<CheckResponse>(&nothing.to_json()).unwrap().target(), None);
+    }
+
+    #[test]
+    fn only_a_failure_has_a_phase() {
+        let phase = |kind, code: &str| {
+            let (event_id, code, message) = (String::new(), code.to_owned(), String::new());
+            Event { event_id, kind, target: Target::default(), at_ms: 0, code, message, run_minutes: 0 }.phase()
+        };
+        assert_eq!(phase(Kind::Failed, "DISK_FULL"), Some(Phase::Download));
+        assert_eq!(phase(Kind::Failed, "WRONG_DIGEST"), Some(Phase::Verify));
+        assert_eq!(phase(Kind::Failed, "INSTALL_TIMEOUT"), Some(Phase::Install));
+        assert_eq!(phase(Kind::RolledBackLocally, "NOT_CONFIRMED"), Some(Phase::Boot));
+        assert_eq!(phase(Kind::RolledBackLocally, "CRASHED"), Some(Phase::Health));
+        assert_eq!(phase(Kind::Deferred, "OPTED_OUT"), None);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use tidegate_platform::freshness::whole_ms;
 
 use crate::limits::{REDIRECTS_MAX, RESPONSE_BYTES_MAX, RESPONSE_TIMEOUT};
 use crate::machine::Batch;
-use crate::messages::{CheckRequest, CheckResponse, Event};
+use crate::messages::{CheckRequest, CheckResponse, Event, Phase};
 use crate::text::for_event;
 
 /// The reason code of an upstream that is cut off from the cluster. Another one may be up to date.
@@ -105,6 +105,8 @@ struct Sent<'a> {
     device: &'a str,
     #[serde(flatten)]
     event: &'a Event,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    phase: Option<Phase>,
 }
 
 #[derive(Serialize)]
@@ -227,8 +229,9 @@ impl Upstreams {
     /// # Errors
     /// The first rejection, or else the last refusal or error if all upstreams failed.
     pub async fn report(&self, identity: &Identity, batch: &Batch, first: usize) -> UpstreamResult<Receipt> {
-        let events = batch.0.iter().map(|event| Sent { product: &identity.product, device: &identity.device, event }).collect();
-        let report = Report { events };
+        let Identity { product, device, .. } = identity;
+        let report =
+            Report { events: batch.0.iter().map(|event| Sent { product, device, event, phase: event.phase() }).collect() };
         let mut last = UpstreamError::new("no upstream is configured");
         for (index, url) in self.rotation(first) {
             match self.post(url.append("/v1/events"), &report, identity.token.as_ref()).await {

@@ -58,6 +58,23 @@ pub struct Event {
     pub message: String,
     /// Minutes of uptime on the release since the previous report.
     pub run_minutes: u32,
+    /// Where a failure happened, if the device says so.
+    pub phase: Option<FailurePhase>,
+}
+
+/// The step of an update that has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum FailurePhase {
+    /// The file did not arrive, or did not fit the disk. That says nothing about the release.
+    Download,
+    /// The device has refused the file.
+    Verify,
+    /// The installer has failed.
+    Install,
+    /// The new version did not start.
+    Boot,
+    /// It started, and then crashed or failed its probes.
+    Health,
 }
 
 tidegate_model::named_enum! {
@@ -148,10 +165,17 @@ impl Ending {
     }
 }
 
-/// Whether a failure code points to the network or the disk, rather than to the release.
-pub(crate) fn is_download_error(code: &str) -> bool {
-    let code = code.to_ascii_uppercase().replace(['-', ' '], "_");
-    crate::limits::DOWNLOAD_ERROR_WORDS.iter().any(|word| code.contains(word))
+impl Event {
+    /// Whether it is a failure of the network or the disk, rather than of the release. Without a phase its code decides, unless the
+    /// device `is_installing`.
+    pub(crate) fn is_download_error(&self, is_installing: bool) -> bool {
+        let has_word = || {
+            let code = self.code.to_ascii_uppercase().replace(['-', ' '], "_");
+            crate::limits::DOWNLOAD_ERROR_WORDS.iter().any(|word| code.contains(word))
+        };
+        self.kind == EventKind::Failed
+            && self.phase.map_or_else(|| !is_installing && has_word(), |phase| phase == FailurePhase::Download)
+    }
 }
 
 /// The result of ingesting an event.

@@ -436,7 +436,7 @@ impl Health {
         let Some(runs) = seen.runs.clone() else { return };
         if let Some(old) = self.trial(&runs, &event.device) {
             let mut trial = Trial::clone(&old);
-            trial.ingest((event.kind, &event.code), event.at, Moment { at, arrival: self.arrivals }, None);
+            trial.ingest(event, Moment { at, arrival: self.arrivals }, None);
             self.put_attempt((&runs, &event.device), Some(&old), Some(trial), Some(seen));
         }
     }
@@ -474,7 +474,7 @@ impl Health {
         let new = || Trials::new(event.product.clone(), about.bundle.clone(), self.tables.create());
         let trials = self.trials.entry(about.release.clone()).or_insert_with(new);
         let moment = Moment { at, arrival: self.arrivals };
-        trial.ingest((event.kind, &event.code), event.at, moment, about.stage);
+        trial.ingest(event, moment, about.stage);
         let has_code = event.kind.ending().is_some_and(crate::event::Ending::is_failure) && !event.code.is_empty();
         if has_code && (trials.codes.contains_key(&event.code) || trials.codes.len() < limits::CODES_MAX) {
             trials.codes.entry(event.code.clone()).or_insert_with(|| Reports::new(moment)).ingest(&event.device, about.stage);

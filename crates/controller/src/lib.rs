@@ -63,7 +63,7 @@ mod update_slots;
 
 pub use controller::{Controller, Lookup, has_counters, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
-pub use event::{CheckTiming, Ending, Event, EventKind, IngestResult, Sighting};
+pub use event::{CheckTiming, Ending, Event, EventKind, FailurePhase, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};
 pub use failure::Failure;
 pub use gate::{Verdict, requires_devices};

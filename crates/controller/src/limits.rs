@@ -24,9 +24,13 @@ pub const CRASHES_MAX: usize = 3;
 /// A device's crashes within this time count once in the comparison between releases. Within [`CRASH_HOURS_MAX`], one
 /// device then never reaches the bound.
 pub const CRASH_INTERVAL_MIN: Span = Span::from_days(3);
-/// A failure code that contains one of these is a download error, unless the installation had begun.
+/// A failure without a phase whose code contains one of these is a download error, unless the installation had begun.
 pub const DOWNLOAD_ERROR_WORDS: [&str; 8] =
     ["DOWNLOAD", "NETWORK", "DNS", "CONNECTION", "NO_SPACE", "ENOSPC", "DISK_FULL", "DISK_FAILED"];
+/// The wait before a device whose client has no backoff of its own downloads a third time. It grows fourfold with each further failure.
+pub const DOWNLOAD_RETRY_WAIT: Span = Span::from_secs(60);
+/// The longest such wait.
+pub const DOWNLOAD_RETRY_WAIT_MAX: Span = Span::from_days(1);
 /// Outcomes retained per attempt; the oldest is dropped.
 pub const OUTCOMES_MAX: usize = 16;
 /// Failures retained per device and release. The oldest is dropped, which only affects retry limits above this value.

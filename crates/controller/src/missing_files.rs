@@ -47,7 +47,7 @@ impl Health {
     /// The release that an event is evidence about. A failure before installation is none while a file of the bundle is missing.
     #[must_use]
     pub fn attribute(&self, catalog: &Catalog, event: &Event, at: Timestamp) -> Option<Attribution> {
-        let about = Attribution::of(catalog, event, at)?;
+        let about = Attribution::of_device(catalog, self, event, at)?;
         if event.kind != EventKind::Failed || !is_held(catalog, &about.bundle) {
             return Some(about);
         }

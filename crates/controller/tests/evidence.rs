@@ -247,3 +247,21 @@ fn a_device_that_names_a_release_of_another_cohort_runs_that_bundle_in_its_own()
         assert_eq!(releases.find(reported, &sighting), Some(release_id(runs)), "{env} {named}");
     }
 }
+
+#[test]
+fn an_event_that_names_only_a_bundle_belongs_to_the_release_of_its_device() {
+    let mut runner = Runner::new();
+    for env in ["eu", "us"] {
+        let release = ReleaseSpec { id: release_id(env), cohort: crate::support::cohort_id(env), ..release(1) };
+        let cohort = Cohort { rules: vec![of_env(env)], ..cohort(env) };
+        runner.apply(vec![Spec::Cohort(cohort), Spec::Release(Box::new(release))]).act(env, crate::support::PUBLISH);
+    }
+    // `d2` has moved to `us` since its offer.
+    runner.sees(0..1, &[("env", "eu")]).sees(1..2, &[("env", "us")]).offers(2..3, &[("env", "us")], Some("eu"));
+    let release_of = |device| {
+        let named = event("e1", device, "r1", EventKind::Failed, runner.now);
+        let event = Event { release: None, bundle: Some(release(1).bundle), ..named };
+        runner.health.attribute(runner.state.catalog(), &event, runner.now).unwrap().release
+    };
+    assert_eq!(["d0", "d1", "d2"].map(release_of), ["eu", "us", "eu"].map(release_id));
+}

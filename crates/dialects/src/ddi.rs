@@ -7,6 +7,8 @@ pub mod action;
 mod deployment;
 pub mod fallback;
 mod feedback;
+pub(crate) mod not_undone;
+mod phase;
 mod request;
 mod write;
 

@@ -110,6 +110,11 @@ pub fn read_inventory(body: &[u8]) -> Result<Vec<Attribute<'static>>, String> {
     Ok(items.iter().map(|item| (text(&item["name"]).into(), text(&item["value"]).into())).collect())
 }
 
+/// Client 3 and later ones begin these lines differently.
+fn is_module_output(line: &str) -> bool {
+    ["Output (stderr)", "Update Module output (stderr)"].iter().any(|prefix| line.starts_with(prefix))
+}
+
 /// The errors in the log of a deployment and what its update module wrote to stderr, or else its last lines.
 ///
 /// # Errors
@@ -117,9 +122,8 @@ pub fn read_inventory(body: &[u8]) -> Result<Vec<Attribute<'static>>, String> {
 pub fn read_log(body: &[u8]) -> Result<String, String> {
     let body = read_json(body)?;
     let all = body["messages"].as_array().map_or(&[][..], Vec::as_slice);
-    let mut lines = Vec::from_iter(
-        all.iter().filter(|line| line["level"] == "error" || text(&line["message"]).starts_with("Output (stderr)")),
-    );
+    let mut lines =
+        Vec::from_iter(all.iter().filter(|line| line["level"] == "error" || is_module_output(&text(&line["message"]))));
     if lines.is_empty() {
         lines.extend(&all[all.len().saturating_sub(3)..]);
     }
@@ -185,6 +189,18 @@ mod tests {
             ["status", "log", "x"].map(|rest| Some(below(rest)?.1)),
             [Some(Resource::Status(7)), Some(Resource::Log(7)), None]
         );
+    }
+
+    #[test]
+    fn a_log_keeps_its_errors_and_what_the_module_wrote_to_stderr() {
+        let lines = [
+            ("info", "Installing"),
+            ("info", "Output (stderr): a"),
+            ("info", "Update Module output (stderr): b"),
+            ("error", "c"),
+        ];
+        let body = json!({"messages": lines.map(|(level, message)| json!({"level": level, "message": message}))});
+        assert_eq!(read_log(body.to_string().as_bytes()).unwrap(), "Output (stderr): a; Update Module output (stderr): b; c");
     }
 
     #[test]

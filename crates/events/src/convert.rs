@@ -1,7 +1,7 @@
 //! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
 use tidegate_controller::{
-    CellProgress, CheckTiming, Event, EventKind, Progress, ReleaseFinder, ReportedRelease, Sighting, StageProgress,
+    CellProgress, CheckTiming, Event, EventKind, FailurePhase, Progress, ReleaseFinder, ReportedRelease, Sighting, StageProgress,
 };
 use tidegate_gateway::event_rules;
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Span, Timestamp};
@@ -37,6 +37,7 @@ pub fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, I
         release: event.release.as_deref().map(ReleaseId::new).transpose().map_err(invalid("release"))?,
         bundle: event.bundle.as_deref().map(BundleId::new).transpose().map_err(invalid("bundle"))?,
         kind: kind_in(event.kind).ok_or_else(|| no_kind(event.kind))?,
+        phase: phase_in(event.phase()),
         at: event.at_ms.map_or(at, Timestamp::from_millis),
         event_id: event.event_id,
         version: event.version,
@@ -56,11 +57,28 @@ pub(crate) fn write_event(event: Event) -> device::InstallEvent {
         bundle: event.bundle.map(|bundle| bundle.to_string()),
         version: event.version,
         kind: kind_out(event.kind).into(),
+        phase: phase_out(event.phase).into(),
         at_ms: Some(event.at.as_millis()),
         code: event.code,
         message: event.message,
         run_minutes: event.run_minutes,
     }
+}
+
+const PHASES: [(device::FailurePhase, FailurePhase); 5] = [
+    (device::FailurePhase::Download, FailurePhase::Download),
+    (device::FailurePhase::Verify, FailurePhase::Verify),
+    (device::FailurePhase::Install, FailurePhase::Install),
+    (device::FailurePhase::Boot, FailurePhase::Boot),
+    (device::FailurePhase::Health, FailurePhase::Health),
+];
+
+fn phase_in(phase: device::FailurePhase) -> Option<FailurePhase> {
+    PHASES.into_iter().find_map(|(wire, own)| (wire == phase).then_some(own))
+}
+
+fn phase_out(phase: Option<FailurePhase>) -> device::FailurePhase {
+    PHASES.into_iter().find_map(|(wire, own)| (Some(own) == phase).then_some(wire)).unwrap_or_default()
 }
 
 fn kind_out(kind: EventKind) -> device::InstallEventKind {

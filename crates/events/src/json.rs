@@ -24,6 +24,7 @@ pub fn write_event_json(out: &mut String, recorded: &RecordedEvent) {
     text("bundle", event.bundle.as_deref());
     text("version", event.version.as_deref());
     text("kind", Some(&kind));
+    text("phase", event.phase().name().as_deref());
     text("code", Some(event.code.as_str()).filter(|code| !code.is_empty()));
     text("message", Some(event.message.as_str()).filter(|message| !message.is_empty()));
     if event.run_minutes > 0 {

@@ -185,6 +185,10 @@ impl Events {
             batch.into_iter().for_each(|request| drop(request.reply.send(Err(no_leader()))));
             return Vec::new();
         };
+        if !self.replica.has_current_version() {
+            // An older node would not read the phase, and its fleet state would differ.
+            batch.iter_mut().flat_map(|request| &mut request.evidence.events).for_each(|event| event.phase = 0);
+        }
         let at = self.replica.decision_time();
         let (entries, unreported) = self.records.with_replicated(|health| {
             let refused = batch.extract_if(.., |request| is_far_over_quota(&published.state, health, &request.evidence.events));

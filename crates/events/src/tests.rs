@@ -52,6 +52,7 @@ fn evidence(events: u32) -> Health {
             code: format!("code {}", number % 7),
             message: String::new(),
             run_minutes: 0,
+            phase: None,
         };
         health.record(&event, Some(&about(number % 3)), at(number.into()));
     }
@@ -168,6 +169,7 @@ fn sample_entry() -> storage::EventLogEntry {
         code: "wifi".to_owned(),
         message: "no signal".to_owned(),
         run_minutes: 0,
+        phase: 0,
     };
     let events = (0..9).map(|number| storage::TakenInEvent { event: Some(event(number)), about: u32::from(number != 4) });
     let about =
@@ -279,6 +281,7 @@ fn snapshots_with_offered_releases_are_read() {
         code: String::new(),
         message: String::new(),
         run_minutes: 0,
+        phase: None,
     };
     offered.record(&event, Some(&about), at(10));
     let (health, _) = read(frozen("event-state-v1-offered.bin", || records(&offered)), CLUSTER).unwrap();
@@ -342,7 +345,7 @@ fn snapshots_with_registers_are_read() {
         bundle: "b1".to_owned(),
         state: storage::DdiActionState::Downloading.into(),
         messages: vec!["half of it".to_owned()],
-        is_confirmed: false,
+        ..storage::DdiAction::default()
     };
     let auto_confirm = storage::DdiAutoConfirm { initiator: "ops".to_owned(), remark: "lab".to_owned(), since_ms: 5 };
     let device = storage::DdiDevice {
@@ -352,6 +355,7 @@ fn snapshots_with_registers_are_read() {
         has_told: true,
         has_polled: false,
         attributes: vec![storage::Fact { name: "hw".to_owned(), value: "rev2".to_owned() }],
+        ..storage::DdiDevice::default()
     };
     let holder = storage::RebootHolder { id: "m1".to_owned(), since_ms: 7 };
     let group = storage::RebootGroup { slots: 3, holders: vec![holder] };
@@ -363,6 +367,22 @@ fn snapshots_with_registers_are_read() {
     let [ddi, reboot] = ["ddi/os/d1", "reboot/default"].map(|key| Registers(&read).get(key));
     assert_eq!((ddi.0, storage::DdiDevice::decode(ddi.1)), (3, Ok(device)), "every field is still there");
     assert_eq!((reboot.0, storage::RebootGroup::decode(reboot.1)), (4, Ok(group)));
+}
+
+#[test]
+fn failure_phases_and_attempts_that_were_not_undone_are_read() {
+    let phase = tidegate_proto::device::v1::FailurePhase::Download.into();
+    let mut entry = sample_entry();
+    entry.events.iter_mut().flat_map(|taken| &mut taken.event).for_each(|event| event.phase = phase);
+    let device = storage::DdiDevice {
+        action: Some(storage::DdiAction { id: 2, release: "r2".to_owned(), phase, ..storage::DdiAction::default() }),
+        not_undone: vec!["r2".to_owned()],
+        intact_artifact: "1.0.0".to_owned(),
+        ..storage::DdiDevice::default()
+    };
+    let stored = frozen("event-phases-v1.bin", || vec![entry.encode_to_vec(), device.encode_to_vec()]);
+    assert_eq!(storage::EventLogEntry::decode(&stored[0][..]), Ok(entry));
+    assert_eq!(storage::DdiDevice::decode(&stored[1][..]), Ok(device));
 }
 
 #[test]

@@ -9,8 +9,8 @@ pub trait DeviceStateView: Send + Sync {
     /// The last reported release of a device.
     fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId>;
 
-    /// Whether the device failed to install the bundle, and the failure was not cleared.
-    fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool;
+    /// Whether a failure keeps the device from trying the bundle again now. That of a download does so only for a time.
+    fn blocks_retry(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool;
 
     /// The revision and value of a register; 0 and empty if it does not exist. `None` if it cannot be read.
     fn register(&self, key: &str) -> Option<(u64, Bytes)>;

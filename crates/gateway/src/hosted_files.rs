@@ -1,15 +1,17 @@
 //! An index of the files that devices may download.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 
+use tidegate_eligibility::copies_of_paused;
+use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::platform::parameter;
-use tidegate_model::{Artifact, Bundle, BundleState, Catalog, DeviceKey, ProductId, Stored, missing_files};
+use tidegate_model::{Artifact, Bundle, BundleId, BundleState, Catalog, DeviceKey, ProductId, Stored, missing_files};
 use tidegate_signing::secret_hash;
 
 use crate::admission::{DeviceToken, Rules, Unproven};
 
-/// The hosted files of all bundles that are not recalled.
+/// The hosted files of all bundles that are neither recalled nor stopped.
 #[derive(Default)]
 pub(crate) struct HostedFiles {
     by_digest: HashMap<String, Vec<HostedFile>>,
@@ -52,9 +54,22 @@ impl HostedFile {
     }
 }
 
+/// The bundles that have been published, and that no release or override can offer now. Clients keep an offer for days, and
+/// install it when their user agrees, so only the file can stop them.
+fn stopped_bundles(catalog: &Catalog) -> BTreeSet<&BundleId> {
+    let held_back = BTreeSet::from_iter(copies_of_paused(catalog).into_values().flatten());
+    let published = || catalog.releases().values().map(|stored| &stored.body).filter(|release| release.linked);
+    let mut stopped = BTreeSet::from_iter(published().map(|release| &release.bundle));
+    let offered = published().filter(|release| can_revert_to(catalog, release) && !held_back.contains(&release.id));
+    for bundle in offered.map(|release| &release.bundle).chain(catalog.overrides().values().map(|pin| &pin.body.bundle)) {
+        stopped.remove(bundle);
+    }
+    stopped
+}
+
 impl HostedFiles {
     pub(crate) fn of(catalog: &Catalog) -> Self {
-        let mut files = Self::default();
+        let (mut files, stopped) = (Self::default(), stopped_bundles(catalog));
         for bundle in catalog.bundles().values().filter(|bundle| bundle.body.state != BundleState::Recalled) {
             for (index, artifact) in bundle.body.artifacts.iter().enumerate().filter(|(_, artifact)| artifact.is_hosted()) {
                 let file = HostedFile {
@@ -66,7 +81,10 @@ impl HostedFiles {
                 if artifact.is_block_map() {
                     files.block_maps.insert((bundle.body.product.clone(), artifact.file_name().to_owned()), file.clone());
                 }
-                files.by_digest.entry(artifact.sha256.clone()).or_default().push(file);
+                // Electron needs the block map of the installed version for a differential update.
+                if artifact.is_block_map() || !stopped.contains(&bundle.body.id) {
+                    files.by_digest.entry(artifact.sha256.clone()).or_default().push(file);
+                }
             }
         }
         files

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use http::{Response, StatusCode};
 use serde_json::{Value, json};
 use tidegate_eligibility::spelling::trimmed;
-use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_proto::device::v1::{FailurePhase, InstallEvent, InstallEventKind};
 
 use crate::body::Body;
 use crate::problem::Refusal;
@@ -57,6 +57,8 @@ fn parse_event(number: usize, event: Value, is_repaired: bool) -> Result<Install
         code: fields.any_as_text("code"),
         message: fields.any_as_text("message"),
         run_minutes: fields.minutes()?,
+        // It only describes a failure, so an unknown one is no reason to lose the report.
+        phase: FailurePhase::from_name(trimmed(&fields.any_as_text("phase"))).unwrap_or_default().into(),
     })
 }
 
@@ -176,6 +178,15 @@ mod tests {
         assert_eq!(texts(br#""code":-7,"message":["a","b"]"#), ["-7", r#"["a","b"]"#]);
         assert_eq!(texts(b"\"message\":\"Ger\xe4t\""), ["", "Ger\u{fffd}t"]);
         assert_eq!(read(b"\"device\":\"Ger\xe4t\"").unwrap_err().to_string(), "events[0].device: must be UTF-8");
+    }
+
+    #[test]
+    fn an_unknown_phase_is_left_out() {
+        let phase = |value: &str| {
+            from_json(format!(r#"{{"events":[{{"kind":"failed","phase":{value}}}]}}"#).as_bytes()).unwrap()[0].phase()
+        };
+        let read = [r#""download""#, r#"" Boot""#, r#""FAILURE_PHASE_HEALTH""#, r#""lunch""#, "3"].map(phase);
+        assert_eq!(read.map(|phase| phase.name().unwrap_or_default()), ["download", "boot", "health", "", ""]);
     }
 
     #[test]

@@ -26,7 +26,7 @@ use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
 /// The values that a sample implies for fields that are newer than it.
-const DEFAULTS: [&str; 6] = ["None,", "0,", "false,", "\"\",", "[],", "{},"];
+const DEFAULTS: [&str; 7] = ["Unspecified,", "None,", "0,", "false,", "\"\",", "[],", "{},"];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)

@@ -54,7 +54,9 @@ pub(crate) async fn run(replica: Arc<Replica>) {
 }
 
 impl Replica {
-    fn has_current_version(&self) -> bool {
+    /// Whether the upgrade is over, so that no node of an older build can take part any more.
+    #[must_use]
+    pub fn has_current_version(&self) -> bool {
         self.snapshots.peek().state.settings().cluster_version >= self.config.supported_version
     }
 

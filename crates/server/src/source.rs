@@ -145,7 +145,7 @@ impl SnapshotSource for Source {
                 ReadConsistency::Recent => self.events.sync_registers_recent().await.ok()?,
                 ReadConsistency::Linearizable => self.events.sync_registers().await.ok()?,
             }
-            Some(Box::new(DeviceRecords(Arc::clone(&self.events))) as Box<dyn DeviceStateView>)
+            Some(Box::new(DeviceRecords(Arc::clone(&self.events), self.replica.decision_time())) as Box<dyn DeviceStateView>)
         })
     }
 
@@ -233,16 +233,16 @@ impl SnapshotSource for Source {
     }
 }
 
-/// This node's device records. Each call reads the current state.
-struct DeviceRecords(Arc<Events>);
+/// This node's device records, and the time of the request. Each call reads the current state.
+struct DeviceRecords(Arc<Events>, tidegate_model::Timestamp);
 
 impl DeviceStateView for DeviceRecords {
     fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
         self.0.records.with_replicated(|health| health.running_release(product, device))
     }
 
-    fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        self.0.records.with_replicated(|health| health.has_failed(product, device, bundle))
+    fn blocks_retry(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
+        self.0.records.with_replicated(|health| health.blocks_retry(product, device, bundle, self.1))
     }
 
     fn register(&self, key: &str) -> Option<(u64, Bytes)> {

@@ -46,6 +46,7 @@ fn event(event_id: String, product: &ProductId, key: &DeviceKey, release: &Relea
         code: String::new(),
         message: String::new(),
         run_minutes: 0,
+        phase: None,
     }
 }
 

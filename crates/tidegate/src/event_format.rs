@@ -9,7 +9,7 @@ use crate::time::instant;
 /// An event in the format of `POST /v1/events`, plus its log position and ingestion time.
 pub fn view(recorded: RecordedEvent) -> Value {
     let event = recorded.event.unwrap_or_default();
-    let kind = event.kind().name();
+    let (kind, phase) = (event.kind().name(), event.phase().name());
     let fields = [
         ("position", number(recorded.position)),
         ("taken_in_at", instant(recorded.taken_in_at_ms)),
@@ -20,6 +20,7 @@ pub fn view(recorded: RecordedEvent) -> Value {
         ("bundle", text(event.bundle.unwrap_or_default())),
         ("version", text(event.version.unwrap_or_default())),
         ("kind", text(kind)),
+        ("phase", text(phase.unwrap_or_default())),
         ("code", text(event.code)),
         ("message", text(event.message)),
         ("run_minutes", number(Some(event.run_minutes.into()).filter(|minutes| *minutes > 0))),

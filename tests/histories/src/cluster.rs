@@ -284,6 +284,7 @@ impl Cluster {
             code: String::new(),
             message: String::new(),
             run_minutes: 0,
+            phase: None,
         };
         if self.refusing_since.is_some() {
             self.refused.push(event);

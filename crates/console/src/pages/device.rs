@@ -183,7 +183,8 @@ fn history(cx: &Context<'_>, events: Result<Vec<RecordedEvent>>) -> Table {
     }
     for RecordedEvent { position, taken_in_at_ms, event } in events.into_iter().rev() {
         let event = event.unwrap_or_default();
-        let kind = Badge::new(tone(event.kind()), text::capitalized(&event.kind().name().replace('_', " ")));
+        let phase = event.phase().name().map(|phase| format!(" ({phase})")).unwrap_or_default();
+        let kind = Badge::new(tone(event.kind()), text::capitalized(&event.kind().name().replace('_', " ")) + &phase);
         let release = Cell::text(event.release.or(event.bundle).or(event.version).unwrap_or_default());
         let at = Cell::short(cx.clock.date(Timestamp::from_millis(taken_in_at_ms)));
         table.row(position, [at, Cell::badge(&kind), release, Cell::text(event.code).note(event.message)]);

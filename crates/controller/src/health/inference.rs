@@ -189,6 +189,7 @@ impl Check<'_> {
             code: String::new(),
             message,
             run_minutes: 0,
+            phase: None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Device state for protocols whose clients do not send it with each request.
 
-use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId};
+use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp};
 
 use super::Health;
 use crate::event::Sighting;
@@ -38,12 +38,18 @@ impl Health {
     pub fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
         self.attempts_at_bundle(product, device, bundle).any(|(_, trial)| trial.has_failed())
     }
+
+    /// Whether a failure keeps the device from trying this bundle again now.
+    #[must_use]
+    pub fn blocks_retry(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId, now: Timestamp) -> bool {
+        self.attempts_at_bundle(product, device, bundle).any(|(_, trial)| trial.blocks_retry(now))
+    }
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_model::{CohortId, Timestamp};
+    use tidegate_model::CohortId;
 
     use super::super::Attribution;
     use super::*;
@@ -75,6 +81,7 @@ mod tests {
                 code: String::new(),
                 message: String::new(),
                 run_minutes: 0,
+                phase: None,
             };
             health.record(&event, Some(&about), Timestamp::from_secs(number));
             health.has_failed(&product, &device, &bundle)

@@ -2,7 +2,7 @@
 
 use tidegate_model::{ReleaseId, Span, Timestamp};
 
-use crate::event::{Ending, EventKind, is_download_error};
+use crate::event::{Ending, Event, EventKind};
 use crate::limits;
 
 /// An ingestion time, with a sequence number that breaks ties.
@@ -43,7 +43,7 @@ pub struct Outcome {
     pub ingested: Moment,
     /// The stage that was open then.
     pub stage: Option<u32>,
-    /// Whether it failed before the installation began, with a code that points to the network or the disk.
+    /// Whether the network or the disk has failed, rather than the release.
     pub is_download_error: bool,
 }
 
@@ -79,8 +79,9 @@ impl Trial {
         Self { first_in: stage, before, ..Self::default() }
     }
 
-    /// Ingests an event, dated `at` by the device, while `stage` is open.
-    pub(super) fn ingest(&mut self, (kind, code): (EventKind, &str), at: Timestamp, ingested: Moment, stage: Option<u32>) {
+    /// Ingests an event while `stage` is open.
+    pub(super) fn ingest(&mut self, event: &Event, ingested: Moment, stage: Option<u32>) {
+        let Event { kind, at, .. } = *event;
         if let Some(stage) = stage.filter(|stage| kind.is_attempt() && !self.attempted_in.contains(stage)) {
             self.attempted_in.push(stage);
         }
@@ -93,7 +94,7 @@ impl Trial {
         if kind.is_attempt() || kind == EventKind::Offered {
             self.began_at.get_or_insert(ingested.at);
         }
-        let is_download_error = kind == EventKind::Failed && !self.is_installing() && is_download_error(code);
+        let is_download_error = event.is_download_error(self.is_installing());
         self.is_deferred = kind == EventKind::Deferred || (self.is_deferred && !kind.is_attempt());
         if kind.is_attempt() {
             self.reported_at = Some(ingested.at);
@@ -192,6 +193,17 @@ impl Trial {
         self.outcomes.last().is_some_and(|last| last.ending.is_failure())
     }
 
+    /// Whether its last failure keeps the device from another attempt. A failed download does so only for a time, and the first not at all.
+    pub(crate) fn blocks_retry(&self, now: Timestamp) -> bool {
+        let Some(last) = self.outcomes.last().filter(|last| last.ending.is_failure()) else { return false };
+        let wait = match self.outcomes.iter().rev().take_while(|outcome| outcome.is_download_error).count() {
+            0 => return true,
+            1 => return false,
+            failures => limits::DOWNLOAD_RETRY_WAIT.times(4_u64.pow(failures as u32 - 2)),
+        };
+        now < last.ingested.at.plus(wait.min(limits::DOWNLOAD_RETRY_WAIT_MAX))
+    }
+
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }
@@ -205,11 +217,48 @@ fn plausible(at: Timestamp, ingested: Timestamp) -> Timestamp {
 }
 
 #[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_model::{DeviceKey, ProductId};
+
     use super::*;
+    use crate::event::FailurePhase;
 
     fn at(secs: i64) -> Timestamp {
         Timestamp::from_secs(secs)
+    }
+
+    fn event(kind: EventKind, secs: i64) -> Event {
+        let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
+        let (event_id, release, bundle, version, code, message, run_minutes, phase) = Default::default();
+        Event { event_id, product, device, release, bundle, version, kind, at: at(secs), code, message, run_minutes, phase }
+    }
+
+    #[test]
+    fn the_phase_of_a_failure_overrules_its_code_and_the_progress_before_it() {
+        for (progress, code, phase, is_download_error) in [
+            (EventKind::Downloading, "DNS", None, true),
+            (EventKind::Installing, "DNS", None, false),
+            (EventKind::Installing, "7", Some(FailurePhase::Download), true),
+            (EventKind::Downloading, "DNS", Some(FailurePhase::Health), false),
+        ] {
+            let mut trial = Trial::new(Some(0), None);
+            trial.ingest(&event(progress, 1), moment(1), Some(0));
+            trial.ingest(&Event { code: code.to_owned(), phase, ..event(EventKind::Failed, 2) }, moment(2), Some(0));
+            assert_eq!(trial.outcomes[0].is_download_error, is_download_error, "{progress:?} {code} {phase:?}");
+        }
+    }
+
+    #[test]
+    fn a_failed_download_is_retried_after_a_growing_wait() {
+        let mut trial = Trial::new(Some(0), None);
+        let mut fail = |phase| {
+            trial.ingest(&Event { phase: Some(phase), ..event(EventKind::Failed, 2) }, moment(1), Some(0));
+            [0, 60, 240, 960, 3_840, 15_360, 61_440, 86_400].into_iter().find(|secs| !trial.blocks_retry(at(20 + secs)))
+        };
+        let waits = [FailurePhase::Download; 9].map(&mut fail).map(Option::unwrap);
+        assert_eq!(waits, [0, 60, 240, 960, 3_840, 15_360, 61_440, 86_400, 86_400]);
+        assert_eq!(fail(FailurePhase::Install), None);
     }
 
     fn moment(arrival: u64) -> Moment {
@@ -219,10 +268,10 @@ mod tests {
     #[test]
     fn the_last_outcome_by_the_devices_clock_wins_then_the_last_to_arrive() {
         let mut trial = Trial::new(Some(0), None);
-        trial.ingest((EventKind::Succeeded, ""), at(10), moment(1), Some(0));
-        trial.ingest((EventKind::Failed, ""), at(5), moment(2), Some(0));
+        trial.ingest(&event(EventKind::Succeeded, 10), moment(1), Some(0));
+        trial.ingest(&event(EventKind::Failed, 5), moment(2), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Succeeded));
-        trial.ingest((EventKind::Failed, ""), at(10), moment(3), Some(0));
+        trial.ingest(&event(EventKind::Failed, 10), moment(3), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Failed));
         for (baseline, is_covered) in [
             (Baseline::Arrival(2), false),
@@ -238,8 +287,8 @@ mod tests {
     #[test]
     fn a_late_outcome_belongs_to_the_stage_that_is_open_when_it_comes() {
         let mut trial = Trial::new(Some(0), None);
-        trial.ingest((EventKind::Succeeded, ""), at(1), moment(1), Some(0));
-        trial.ingest((EventKind::RolledBackLocally, ""), at(2), moment(2), Some(1));
+        trial.ingest(&event(EventKind::Succeeded, 1), moment(1), Some(0));
+        trial.ingest(&event(EventKind::RolledBackLocally, 2), moment(2), Some(1));
         assert_eq!((trial.ending_in(0), trial.ending_in(1)), (None, Some(Ending::RolledBack)));
         assert!(trial.attempted(0) && trial.attempted(1) && !trial.attempted(2));
         assert!(trial.began_in(0) && !trial.began_in(1));

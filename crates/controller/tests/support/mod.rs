@@ -488,5 +488,6 @@ pub fn event(id: &str, device: &str, release: &str, kind: EventKind, at: Timesta
         code: String::new(),
         message: String::new(),
         run_minutes: 0,
+        phase: None,
     }
 }

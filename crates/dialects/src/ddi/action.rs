@@ -1,8 +1,8 @@
 //! The state machine of a DDI action.
 
-use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_proto::device::v1::{FailurePhase, InstallEventKind};
 
-use super::{DdiAction, DdiActionState as State, DdiDevice, Feedback};
+use super::{DdiAction, DdiActionState as State, DdiDevice, Feedback, not_undone, phase};
 use crate::Offer;
 
 /// Messages stored per action; older ones are dropped.
@@ -20,7 +20,7 @@ pub struct CurrentOffer<'a> {
     pub offer: &'a Offer<'a>,
     /// A user must confirm the update.
     pub needs_consent: bool,
-    /// The device failed to install it, and the failure was not cleared. Only read if the newest action has [`failed`].
+    /// A failure keeps the device from trying it again. Only read if the newest action has [`failed`].
     pub has_failed: bool,
     /// Whether the product has a retry policy.
     pub is_retried: bool,
@@ -62,6 +62,12 @@ pub fn installing(device: &DdiDevice) -> Option<&DdiAction> {
 #[must_use]
 pub fn failed(device: &DdiDevice) -> Option<&DdiAction> {
     device.action.as_ref().filter(|action| action.state() == State::Failed)
+}
+
+/// The phase in which an action has failed.
+#[must_use]
+pub fn failure_phase(action: &DdiAction) -> FailurePhase {
+    Some(action.phase()).filter(|phase| *phase != FailurePhase::Unspecified).unwrap_or(FailurePhase::Install)
 }
 
 /// Whether an action still depends on an offer.
@@ -176,6 +182,14 @@ pub fn apply_cancel_feedback(device: &mut DdiDevice, id: u32, feedback: &Feedbac
     if !is_open(action) {
         return FeedbackResult::Gone;
     }
+    // Zephyr's client writes no message, and reports nothing before its reboot. It confirms a cancellation although it has installed the
+    // action, and newer ones then call the cancellation failed.
+    let is_mute = feedback.details.is_empty() && action.messages.len() == usize::from(was_incremental(action));
+    if is_mute && feedback.execution == "closed" && action.state() == State::Canceling {
+        action.set_state(State::Canceled);
+        not_undone::record(device);
+        return FeedbackResult::Applied { event: Some(InstallEventKind::Deferred) };
+    }
     append_messages(action, &feedback.details);
     let (state, event) = match (feedback.execution.as_str(), feedback.finished.as_str()) {
         // Too late to cancel: the installation continues.
@@ -207,10 +221,12 @@ fn record_success(device: &mut DdiDevice) {
     if let Some(action) = device.action.as_ref().filter(|action| action.state() == State::Finished) {
         device.installed = Some(DdiAction { messages: Vec::new(), ..action.clone() });
         device.has_told = false;
+        device.not_undone.clear();
     }
 }
 
 fn append_messages(action: &mut DdiAction, details: &[String]) {
+    action.set_phase(phase::shown_by(details).unwrap_or(action.phase()));
     let short =
         |text: &String| text.char_indices().take_while(|(at, _)| *at < MESSAGE_BYTES_MAX).map(|(_, letter)| letter).collect();
     action.messages.extend(details.iter().map(short));
@@ -340,6 +356,47 @@ mod tests {
         apply_feedback(&mut device, 2, &feedback("closed", "failure"));
         decide(&mut device, Some(&CurrentOffer { has_failed: true, is_retried: true, ..r2() }));
         assert_eq!(state(&device), Some((3, State::Offered)));
+    }
+
+    #[test]
+    fn the_messages_of_a_client_tell_the_phase_of_its_failure() {
+        use FailurePhase::{Boot, Download, Install, Verify};
+        let noise = ["Waiting for requests..."; 2 * MESSAGES_MAX];
+        let swupdate = |error| [&[error][..], &noise, &["Installing Update Chunk Artifacts failed."]].concat();
+        for (messages, phase) in [
+            (vec!["Download failed: Timeout was reached"], Download),
+            (vec!["Download complete. 1.00 MB/s", "Software: os V2. Invalid checksum: 0a expected 0b"], Verify),
+            (vec!["Download complete. 1.00 MB/s", "Failed to install software bundle."], Install),
+            (swupdate("ERROR : Channel get operation aborted because of too many failed download attempts (5)."), Download),
+            (swupdate("ERROR : Channel operation returned error (23):  Failed writing received data"), Install),
+            (vec!["Channel get operation failed (18)", "All Chunks Installed.", "Update Failed."], Boot),
+        ] {
+            let mut device = at(State::Retrieved);
+            for (index, message) in messages.iter().enumerate() {
+                let report =
+                    if index + 1 == messages.len() { feedback("closed", "failure") } else { feedback("proceeding", "none") };
+                apply_feedback(&mut device, 1, &Feedback { details: vec![(*message).to_owned()], ..report });
+            }
+            assert_eq!(failed(&device).map(failure_phase), Some(phase), "{messages:?}");
+        }
+    }
+
+    #[test]
+    fn a_client_that_reports_no_progress_may_have_what_it_cancels() {
+        for (finished, details, may_have) in
+            [("success", None, true), ("failure", None, true), ("success", Some("canceled"), false)]
+        {
+            let mut device = at(State::Canceling);
+            let report = Feedback { details: details.map(str::to_owned).into_iter().collect(), ..feedback("closed", finished) };
+            assert_eq!(
+                apply_cancel_feedback(&mut device, 1, &report),
+                FeedbackResult::Applied { event: Some(InstallEventKind::Deferred) }
+            );
+            assert_eq!(device.not_undone.len(), usize::from(may_have), "{finished} {details:?}");
+            decide(&mut device, Some(&r2()));
+            apply_feedback(&mut device, 2, &feedback("closed", "success"));
+            assert_eq!(device.not_undone, [""; 0]);
+        }
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
 use tidegate_check::{BadRequest, CheckRequest, Reason};
+use tidegate_model::limits::ATTRIBUTES_MAX;
 use tidegate_model::version::bare;
 use tidegate_model::{Catalog, Product, ReleaseId, waitlist};
 
 use super::fallback::attribute;
-use super::{DdiActionState, DdiDevice, Fact};
+use super::{DdiActionState, DdiDevice, Fact, not_undone};
 use crate::version_of;
 
 /// An idle device is asked whether it was reflashed at one of so many polls.
@@ -86,6 +87,12 @@ pub fn check_request(
         attributes: attributes.iter().map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
         ..CheckRequest::default()
     };
+    // Until it is rolled back, an attempt that may not even have happened is no fault of the device.
+    if let Some(attempt) = not_undone::rolled_back(catalog, device).map(|release| not_undone::attribute(release)) {
+        request.attributes.retain(|(name, _)| *name != attempt.0);
+        request.attributes.truncate(ATTRIBUTES_MAX - 1);
+        request.attributes.push(attempt);
+    }
     if is_ahead || (release.is_empty() && bundle.is_empty()) {
         request.version = reported.map(str::to_owned);
     } else if release.is_empty() {

@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 
 use tidegate_check::{BadRequest, CheckRequest};
-use tidegate_model::Digest;
 use tidegate_model::limits::{ATTRIBUTE_BYTES_MAX, ATTRIBUTES_MAX};
-use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_model::{Catalog, Digest};
+use tidegate_proto::device::v1::{FailurePhase, InstallEventKind};
 
 use super::{Attribute, text};
 use crate::ddi::action::{self, CurrentOffer};
 use crate::ddi::fallback::attribute;
-use crate::ddi::{DdiActionState as State, DdiDevice, Fact, read_json};
+use crate::ddi::{DdiActionState as State, DdiDevice, Fact, not_undone, read_json};
 
 /// The attributes of every poll.
 pub(super) const REQUIRED: [&str; 2] = ["artifact_name", "device_type"];
 /// Hashes of the device's public key and of its session's proof. They are stored as attributes, but no check has them.
 const KEY: &str = "tidegate.mender.key";
 const PROOF: &str = "tidegate.mender.proof";
+/// A client appends this to the name of an artifact that has failed, if its update module could not roll back.
+const INCONSISTENT: &str = "_INCONSISTENT";
 
 /// The device has authenticated with another key before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +73,7 @@ fn is_storable((name, value): &Attribute<'_>) -> bool {
 /// Stores attributes. With `replaces`, those of an earlier inventory are removed. The client cannot act on a refusal, so a value that is
 /// too long is left out, and so are the last inventory attributes of more than a check may have.
 pub fn set_attributes(device: &mut DdiDevice, pairs: &[Attribute<'_>], replaces: bool) {
+    let before = artifact_name(device).to_owned();
     let earlier = std::mem::take(&mut device.attributes).into_iter().filter(|fact| !replaces || is_provided(&fact.name));
     let mut all: BTreeMap<_, _> = earlier.map(|fact| (fact.name, fact.value)).collect();
     all.extend(pairs.iter().filter(|pair| is_storable(pair)).map(|(name, value)| (name.to_string(), value.to_string())));
@@ -79,19 +82,46 @@ pub fn set_attributes(device: &mut DdiDevice, pairs: &[Attribute<'_>], replaces:
     facts.truncate(ATTRIBUTES_MAX);
     facts.sort_by(|a, b| a.name.cmp(&b.name));
     device.attributes = facts;
+    track_damage(device, before);
 }
 
-/// The check of a device. The name of its artifact is its version.
+fn artifact_name(device: &DdiDevice) -> &str {
+    attribute(&device.attributes, REQUIRED[0]).unwrap_or_default()
+}
+
+/// Remembers what an inconsistent device had `before`, and which deployment has left it so.
+fn track_damage(device: &mut DdiDevice, before: String) {
+    if !artifact_name(device).ends_with(INCONSISTENT) {
+        device.not_undone.clear();
+        device.intact_artifact.clear();
+    } else if artifact_name(device) != before {
+        if device.action.as_ref().is_some_and(|action| matches!(action.state(), State::Installing | State::Failed)) {
+            not_undone::record(device);
+        }
+        if !before.ends_with(INCONSISTENT) {
+            device.intact_artifact = before;
+        }
+    }
+}
+
+/// The check of a device. The name of its artifact is its version. An inconsistent one checks with its last intact artifact, and names
+/// the attempt that has damaged it.
 ///
 /// # Errors
 /// That name is too long.
-pub fn check_request(product: &str, key: &str, attributes: &[Fact]) -> Result<CheckRequest, BadRequest> {
-    let others = attributes.iter().filter(|fact| !is_reserved(&fact.name) && fact.name != REQUIRED[0]);
+pub fn check_request(catalog: &Catalog, product: &str, key: &str, device: &DdiDevice) -> Result<CheckRequest, BadRequest> {
+    let attempt = not_undone::rolled_back(catalog, device).or(device.not_undone.last()).map(|id| not_undone::attribute(id));
+    let is_own =
+        |fact: &&Fact| !is_reserved(&fact.name) && fact.name != REQUIRED[0] && attempt.iter().all(|(name, _)| *name != fact.name);
+    let own = Vec::from_iter(device.attributes.iter().filter(is_own).map(|fact| (fact.name.clone(), fact.value.clone())));
+    let name = [device.intact_artifact.as_str(), artifact_name(device).trim_end_matches(INCONSISTENT)]
+        .into_iter()
+        .find(|it| !it.is_empty());
     CheckRequest {
         product: product.to_owned(),
         device: Some(key.to_owned()),
-        version: attribute(attributes, REQUIRED[0]).map(str::to_owned),
-        attributes: others.map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
+        version: name.map(str::to_owned),
+        attributes: own.into_iter().chain(attempt).collect(),
         ..CheckRequest::default()
     }
     .finish()
@@ -123,8 +153,6 @@ pub enum Reply {
     Continue,
     /// It must stop the deployment.
     Abort,
-    /// There is no such deployment.
-    Unknown,
 }
 
 impl Status {
@@ -155,7 +183,8 @@ impl Status {
     /// Applies it, and returns the event to record. `offer` is the current one, if it [needs one](Self::needs_offer).
     pub fn apply(&self, device: &mut DdiDevice, id: u32, offer: Option<&crate::Offer<'_>>) -> (Reply, Option<InstallEventKind>) {
         let needs_offer = self.needs_offer(device);
-        let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return (Reply::Unknown, None) };
+        // It is another server's, such as the one that moves the device here. The client would roll that back after any error.
+        let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return (Reply::Continue, None) };
         let (before, is_final) = (action.state(), matches!(self.kind, InstallEventKind::Succeeded | InstallEventKind::Failed));
         let (state, reply, event) = match (before, self.kind) {
             // A client that missed the abort has installed the update anyway.
@@ -174,6 +203,13 @@ impl Status {
             }
             _ => (State::Installing, Reply::Continue, Some(self.kind)),
         };
+        // After its reboot, the client reports `installing` once more before it commits.
+        action.set_phase(match (self.kind, action.phase()) {
+            (InstallEventKind::Downloading, FailurePhase::Unspecified) => FailurePhase::Download,
+            (InstallEventKind::Installing, FailurePhase::Unspecified | FailurePhase::Download) => FailurePhase::Install,
+            (InstallEventKind::Rebooting, _) => FailurePhase::Boot,
+            (_, phase) => phase,
+        });
         action.set_state(state);
         (reply, event)
     }
@@ -214,6 +250,53 @@ mod tests {
         assert_eq!(report("| downloading success"), "Abort Deferred Succeeded");
     }
 
+    /// A device that has polled with `r1`, and has then reported each status of a deployment.
+    fn after(statuses: &str) -> DdiDevice {
+        let (offered, mut device) = (offer(&[]), DdiDevice::default());
+        set_attributes(&mut device, &[("artifact_name".into(), "r1".into())], false);
+        let wanted = CurrentOffer { offer: &offered, needs_consent: false, has_failed: false, is_retried: false };
+        let id = poll(&mut device, Some(&wanted)).unwrap();
+        for status in statuses.split(' ') {
+            Status::read(format!(r#"{{"status":"{status}"}}"#).as_bytes()).unwrap().apply(&mut device, id, Some(&offered));
+        }
+        device
+    }
+
+    #[test]
+    fn the_last_status_tells_the_phase_of_a_failure() {
+        for (statuses, phase) in [
+            ("downloading failure", FailurePhase::Download),
+            ("downloading installing failure", FailurePhase::Install),
+            ("downloading installing rebooting installing failure", FailurePhase::Boot),
+            ("failure", FailurePhase::Install),
+        ] {
+            assert_eq!(action::failed(&after(statuses)).map(action::failure_phase), Some(phase), "{statuses}");
+        }
+    }
+
+    #[test]
+    fn the_deployment_of_another_server_goes_on_and_changes_nothing() {
+        let (mut device, status) = (after("downloading"), Status::read(br#"{"status":"installing"}"#).unwrap());
+        assert_eq!(status.apply(&mut device, 0, None), (Reply::Continue, None));
+        assert_eq!(device, after("downloading"));
+    }
+
+    #[test]
+    fn an_inconsistent_device_checks_with_its_last_intact_artifact() {
+        let check = |device: &mut DdiDevice, name: &'static str| {
+            set_attributes(device, &[("artifact_name".into(), name.into())], false);
+            let request = check_request(&Catalog::default(), "os", "d1", device).unwrap();
+            format!("{} {}", request.version.clone().unwrap(), request.attribute("tidegate.unhealthy").unwrap_or("-"))
+        };
+        let mut device = after("downloading installing failure");
+        let damaged = format!("r1 {}", device.action.as_ref().unwrap().release);
+        assert_eq!(
+            ["r2_INCONSISTENT", "r2_INCONSISTENT", "r3"].map(|name| check(&mut device, name)),
+            [&damaged, &damaged, "r3 -"]
+        );
+        assert_eq!(check(&mut DdiDevice::default(), "r2_INCONSISTENT"), "r2 -", "it came so from another server");
+    }
+
     #[test]
     fn an_inventory_replaces_the_last_one_and_cannot_change_the_session() {
         let pairs = |pairs: &[(&'static str, &'static str)]| {
@@ -224,7 +307,7 @@ mod tests {
         set_attributes(&mut device, &pairs(&[("artifact_name", "r1"), ("device_type", "pi"), ("env", "prod")]), false);
         let many = Vec::from_iter((0..99).map(|number| (format!("a{number}").into(), "1".into())));
         set_attributes(&mut device, &[pairs(&[(PROOF, "other")]), many].concat(), true);
-        let request = check_request("os", "d1", &device.attributes).unwrap();
+        let request = check_request(&Catalog::default(), "os", "d1", &device).unwrap();
         assert_eq!(
             (request.version.as_deref(), request.attribute("device_type"), request.attribute("env")),
             (Some("r1"), Some("pi"), None)

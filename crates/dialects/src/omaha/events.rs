@@ -1,6 +1,9 @@
 //! Maps Omaha events to install events. Codes vary between clients; unknown ones are acknowledged and dropped.
 
-use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_proto::device::v1::{FailurePhase, InstallEventKind};
+
+/// The bits of update_engine's error code that are not flags.
+const CODE_MASK: i64 = 0x0fff_ffff;
 
 /// An event as the client sent it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub struct UpdateEvent {
     pub kind: InstallEventKind,
     /// `omaha-CODE` for a failure, else empty.
     pub code: String,
+    /// The phase of a failure, if the event tells it.
+    pub phase: FailurePhase,
     /// Whether the reported version is already the new one.
     pub is_after_update: bool,
     /// Stable across retries.
@@ -43,7 +48,19 @@ impl RawEvent {
         let is_failure = kind == InstallEventKind::Failed;
         let code = if is_failure { format!("omaha-{}", self.error_code) } else { String::new() };
         let id = format!("omaha-{session}-{number}-{}-{}", self.kind, self.result);
-        Some(UpdateEvent { kind, code, is_after_update, id })
+        let phase = if is_failure { self.phase() } else { FailurePhase::Unspecified };
+        Some(UpdateEvent { kind, code, phase, is_after_update, id })
+    }
+
+    /// Some clients name the step in the type of the event. update_engine always sends type 3, with a code of its `ActionExitCode`.
+    fn phase(&self) -> FailurePhase {
+        match (self.kind, self.error_code.parse().map_or(0, |code: i64| code & CODE_MASK)) {
+            (1 | 5 | 12..=14, _) | (3, 9 | 37 | 2000..=2999) => FailurePhase::Download,
+            (3, 10..=12 | 15..=18 | 21..=27 | 32 | 33 | 38 | 39) => FailurePhase::Verify,
+            (6 | 15, _) | (3, 4..=8 | 13 | 14 | 28) => FailurePhase::Install,
+            (54, _) => FailurePhase::Boot,
+            _ => FailurePhase::Unspecified,
+        }
     }
 }
 
@@ -65,6 +82,16 @@ mod tests {
             (kind(54, 1, ""), kind(3, 0, ""), kind(14, 9, ""), kind(4, 1, "")),
             (Some(Succeeded), Some(Failed), Some(Deferred), None)
         );
+    }
+
+    #[test]
+    fn a_failure_has_the_phase_of_its_type_or_code() {
+        use FailurePhase::{Download, Install, Unspecified, Verify};
+        let phase = |(kind, code): (i64, &str)| {
+            RawEvent { kind, error_code: code.to_owned(), ..RawEvent::default() }.update_event("b1", 0).map(|event| event.phase)
+        };
+        let events = [(3, "9"), (3, "268435465"), (3, "2404"), (14, ""), (3, "10"), (3, "5"), (3, "1")];
+        assert_eq!(events.map(phase), [Download, Download, Download, Download, Verify, Install, Unspecified].map(Some));
     }
 
     #[test]

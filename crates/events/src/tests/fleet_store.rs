@@ -210,9 +210,9 @@ async fn the_event_ids_of_a_small_fleet_are_written_at_an_eighth_of_the_buffer_a
 
 fn event(product: &str, device: u64, id: u64) -> Event {
     let (product, device) = (ProductId::new(product).unwrap(), DeviceKey::new(&format!("{product}-{device}")).unwrap());
-    let (release, bundle, version, code, message, run_minutes) = Default::default();
+    let (release, bundle, version, code, message, run_minutes, phase) = Default::default();
     let (event_id, kind) = (id.to_string(), EventKind::ALL[id as usize % 9]);
-    Event { event_id, product, device, release, bundle, version, kind, at: at(0), code, message, run_minutes }
+    Event { event_id, product, device, release, bundle, version, kind, at: at(0), code, message, run_minutes, phase }
 }
 
 fn seal(store: &FleetStore, state: &mut LogState) {

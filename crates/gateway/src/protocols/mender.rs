@@ -155,7 +155,7 @@ impl Device<'_, '_> {
     }
 
     fn decide<'v>(&self, view: &'v SnapshotView<'_>, device: &DdiDevice) -> Result<(CheckRequest, Verdict<'v>), Refusal> {
-        let request = state::check_request(self.product.as_str(), self.key.as_str(), &device.attributes)?;
+        let request = state::check_request(view.catalog(), self.product.as_str(), self.key.as_str(), device)?;
         let can_install =
             &|bundle: &Bundle| bundle.artifacts.iter().any(|file| mender::artifact(std::slice::from_ref(file)).is_some());
         let query = Query::UpdateFromAnyVersion { required: RequiredReleases::Install, can_install };
@@ -192,7 +192,6 @@ impl Device<'_, '_> {
         let response = match reply {
             Reply::Continue => empty(StatusCode::NO_CONTENT),
             Reply::Abort => refused((StatusCode::CONFLICT, "the update is no longer offered")),
-            Reply::Unknown => refused((StatusCode::NOT_FOUND, "no such deployment")),
         };
         let ids = (self.product.as_str(), self.key.as_str());
         Ok((

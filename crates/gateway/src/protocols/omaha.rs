@@ -158,6 +158,7 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
             version: Some(app.version.clone()),
             kind: update.kind.into(),
             code: update.code,
+            phase: update.phase.into(),
             ..InstallEvent::default()
         })
     };

@@ -5,7 +5,7 @@ use tidegate_check::Offer;
 use tidegate_dialects::ddi::action::{self, CurrentOffer};
 use tidegate_dialects::ddi::{DdiAction, DdiDevice};
 use tidegate_model::{BundleId, DeviceKey, Product, ProductId};
-use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_proto::device::v1::{FailurePhase, InstallEvent, InstallEventKind};
 
 use super::{ProtocolHandler, event_id};
 use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
@@ -17,7 +17,7 @@ pub(super) const ATTEMPTS_MAX: usize = 8;
 /// Both kinds of client retry after a 429.
 pub(super) const BUSY: Refusal = Refusal::TooManyEvents { retry_after_s: 1 };
 
-/// An event about an action. `protocol` begins its ID.
+/// An event about an action. `protocol` begins its ID. That includes the bundle, because the actions of a forgotten device begin at 1 again.
 pub(super) fn event(
     protocol: &str,
     (product, key): (&str, &str),
@@ -27,14 +27,15 @@ pub(super) fn event(
 ) -> InstallEvent {
     let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     InstallEvent {
-        event_id: event_id(protocol, &[product, key, &action.id.to_string(), kind.as_str_name()]),
+        event_id: event_id(protocol, &[product, key, &action.id.to_string(), &action.bundle, kind.as_str_name()]),
         product: product.to_owned(),
         device: key.to_owned(),
         release: text(&action.release),
         bundle: text(&action.bundle).filter(|_| action.release.is_empty()),
         kind: kind.into(),
         code: if kind == InstallEventKind::Failed { protocol.to_owned() } else { String::new() },
-        message: message[..message.floor_char_boundary(crate::limits::EVENT_TEXT_BYTES_MAX)].to_owned(),
+        phase: if kind == InstallEventKind::Failed { action::failure_phase(action).into() } else { 0 },
+        message: message.to_owned(),
         ..InstallEvent::default()
     }
 }
@@ -45,9 +46,11 @@ pub(super) fn current_offer<'o>(
     (product, key, device): (&Product, &DeviceKey, &DdiDevice),
     offer: &'o Offer<'o>,
 ) -> CurrentOffer<'o> {
-    let is_recorded = || BundleId::new(offer.bundle()).is_ok_and(|bundle| state.has_failed(&product.id, key, &bundle));
-    // Attempts are not tracked for overrides, so their failures are never cleared.
-    let has_failed = action::failed(device).is_some() && (offer.release().is_none() || is_recorded());
+    let is_recorded = || BundleId::new(offer.bundle()).is_ok_and(|bundle| state.blocks_retry(&product.id, key, &bundle));
+    // Attempts are not tracked for overrides, so their failures are never cleared, and their downloads have no backoff.
+    let blocks =
+        |failed: &DdiAction| if offer.release().is_some() { is_recorded() } else { failed.phase() != FailurePhase::Download };
+    let has_failed = action::failed(device).is_some_and(blocks);
     CurrentOffer { offer, needs_consent: false, has_failed, is_retried: product.retry.is_some() }
 }
 

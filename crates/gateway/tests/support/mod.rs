@@ -308,7 +308,7 @@ impl DeviceStateView for Fake {
         None
     }
 
-    fn has_failed(&self, product: &ProductId, device: &DeviceKey, _bundle: &BundleId) -> bool {
+    fn blocks_retry(&self, product: &ProductId, device: &DeviceKey, _bundle: &BundleId) -> bool {
         let script = self.script.lock().unwrap();
         let mut own = script.recorded.iter().filter(|event| event.product == product.as_str() && event.device == device.as_str());
         own.next_back().is_some_and(|event| event.kind() == InstallEventKind::Failed)

@@ -31,6 +31,9 @@ pub struct InstallEvent {
     /// Minutes on this release since the last such report. Valid with any kind.
     #[prost(uint32, tag = "11")]
     pub run_minutes: u32,
+    /// Where a failure or a local rollback happened. Left out: `code` decides whether it was the download.
+    #[prost(enumeration = "FailurePhase", tag = "12")]
+    pub phase: i32,
 }
 /// A device token goes in the `authorization` metadata, as `Bearer TOKEN`.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -53,6 +56,49 @@ pub struct RecordInstallEventResponse {
     /// Events that do not count: the device token is missing or wrong, or the device is decommissioned.
     #[prost(uint32, tag = "4")]
     pub discarded: u32,
+}
+/// The step of an update that has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FailurePhase {
+    Unspecified = 0,
+    /// The file did not arrive, or did not fit the disk. That says nothing about the release.
+    Download = 1,
+    /// The device has refused the file.
+    Verify = 2,
+    Install = 3,
+    /// The new version did not start.
+    Boot = 4,
+    /// It started, and then crashed or failed its probes.
+    Health = 5,
+}
+impl FailurePhase {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FAILURE_PHASE_UNSPECIFIED",
+            Self::Download => "FAILURE_PHASE_DOWNLOAD",
+            Self::Verify => "FAILURE_PHASE_VERIFY",
+            Self::Install => "FAILURE_PHASE_INSTALL",
+            Self::Boot => "FAILURE_PHASE_BOOT",
+            Self::Health => "FAILURE_PHASE_HEALTH",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FAILURE_PHASE_UNSPECIFIED" => Some(Self::Unspecified),
+            "FAILURE_PHASE_DOWNLOAD" => Some(Self::Download),
+            "FAILURE_PHASE_VERIFY" => Some(Self::Verify),
+            "FAILURE_PHASE_INSTALL" => Some(Self::Install),
+            "FAILURE_PHASE_BOOT" => Some(Self::Boot),
+            "FAILURE_PHASE_HEALTH" => Some(Self::Health),
+            _ => None,
+        }
+    }
 }
 /// What happened on a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]

@@ -540,6 +540,12 @@ pub struct DdiDevice {
     /// Set by the first poll, which only asks for the attributes. Any register that exists implies it.
     #[prost(bool, tag = "6")]
     pub has_polled: bool,
+    /// The releases of attempts that may have changed the device and were not undone, oldest first.
+    #[prost(string, repeated, tag = "7")]
+    pub not_undone: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// While a Mender client calls its software inconsistent: the artifact that it had before.
+    #[prost(string, tag = "8")]
+    pub intact_artifact: ::prost::alloc::string::String,
 }
 /// One update of one device, from the offer to its end.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -560,6 +566,9 @@ pub struct DdiAction {
     /// A user has confirmed the action. If a node drops this field, the user is asked again.
     #[prost(bool, tag = "6")]
     pub is_confirmed: bool,
+    /// The phase of a failure, if the client's reports so far tell it.
+    #[prost(enumeration = "super::super::device::v1::FailurePhase", tag = "7")]
+    pub phase: i32,
 }
 /// Updates of a device need no confirmation any more.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

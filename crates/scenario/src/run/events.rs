@@ -70,6 +70,7 @@ fn read(world: &mut World, series: &Series, number: u64) -> Result<Event, EventE
         code: text("code", limits::EVENT_TEXT_BYTES_MAX)?,
         message: text("message", limits::EVENT_TEXT_BYTES_MAX)?,
         run_minutes: 0,
+        phase: None,
     })
 }
 

@@ -195,7 +195,7 @@ async fn history(client: &Client, output: Output, key: &str, product: Option<&st
         print(output, &value, &[]);
         return Ok(());
     }
-    print_documents(output, values, &columns("at, kind, release, code, message"));
+    print_documents(output, values, &columns("at, kind, release, phase, code, message"));
     note(match runs {
         Some(release) => format!("{key} runs {release}"),
         None => format!("{key} has not reported its release"),

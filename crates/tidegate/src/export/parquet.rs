@@ -55,7 +55,7 @@ impl Column {
 }
 
 /// Name, whether REQUIRED, and values of each column. The day is not a column: readers take it from the directory name.
-fn columns(events: &[&RecordedEvent]) -> [(&'static str, bool, Column); 13] {
+fn columns(events: &[&RecordedEvent]) -> [(&'static str, bool, Column); 14] {
     let of = |recorded: &RecordedEvent| recorded.event.clone().unwrap_or_default();
     let text = |get: fn(tidegate_client::device::v1::InstallEvent) -> Option<String>| {
         Column::Text(events.iter().map(|recorded| get(of(recorded)).filter(|text| !text.is_empty())).collect())
@@ -78,6 +78,7 @@ fn columns(events: &[&RecordedEvent]) -> [(&'static str, bool, Column); 13] {
         ("message", false, text(|event| Some(event.message))),
         ("at", false, Column::Instant(events.iter().map(|recorded| of(recorded).at_ms).collect())),
         ("run_minutes", true, Column::Number(events.iter().map(|recorded| Some(of(recorded).run_minutes.into())).collect())),
+        ("phase", false, text(|event| event.phase().name())),
     ]
 }
 

@@ -4,7 +4,7 @@ use http::StatusCode;
 use tidegate_dialects::ddi::{ConfigData, DdiAction, Feedback, fallback};
 use tidegate_dialects::{CheckRequest, version_of};
 use tidegate_model::limits::ATTRIBUTE_BYTES_MAX;
-use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_proto::device::v1::{FailurePhase, InstallEvent, InstallEventKind};
 
 use super::{Device, malformed};
 use crate::admission::DeviceToken;
@@ -49,6 +49,7 @@ impl Device<'_, '_> {
     async fn record_fallback(&self, action: &DdiAction) -> Result<(), Refusal> {
         let event = |kind| InstallEvent {
             code: "ddi-fell-back".to_owned(),
+            phase: FailurePhase::Boot.into(),
             message: "it reported success, and then an older version".to_owned(),
             ..self.event(action, kind, &Feedback::default())
         };

@@ -9,12 +9,12 @@ quietly openssl rsa -in signer.key -pubout -out signer.pub
 build() {
   # The client refuses a download of less than 4 KiB.
   { echo "${2:-$1}"; openssl rand -hex 8192; } > payload
-  quietly mender-artifact write module-image -T file -t pi4 -n "$1" -f payload -k signer.key -o "$1.mender" "${@:3}"
+  quietly mender-artifact write module-image -T "${module:-file}" -t pi4 -n "$1" -f payload -k signer.key -o "$1.mender" "${@:3}"
 }
 deploy() { change deploy "$1.mender" --product "$product" --stages all=100 --no-wait --yes "${@:2}"; }
 
-# boot DEVICE ARTIFACT [TENANT TOKEN]: starts a new device. It has its own mounts over all directories of the client.
-boot() {
+# provision DEVICE ARTIFACT [TENANT TOKEN]: makes the files of a new device.
+provision() {
   mkdir -p "$1"/{etc/scripts,data,share/{identity,inventory,modules/v3}}
   cat > "$1/etc/mender.conf" << END
 {
@@ -37,10 +37,15 @@ END
   script "$1/share/inventory/mender-inventory-site" "echo site=plant-$1"
   script "$1/etc/scripts/Download_Leave_00" 'cd /var/lib/mender; while [ -e hold ]; do touch downloaded; sleep 0.1; done'
   cp "$suite/module.sh" "$1/share/modules/v3/file"
+  cp "$suite/module.sh" "$1/share/modules/v3/one-way"
+}
+# power_on DEVICE: starts its client, which has its own mounts over all of its directories.
+power_on() {
   # Debian's /var/lib/mender is a link to /data/mender, which need not exist.
   spawn "$1" unshare --mount sh -ec "mount -t tmpfs tmpfs /var/lib; mkdir /var/lib/mender; mount --bind $1/data /var/lib/mender
     mount --bind $1/etc /etc/mender; mount --bind $1/share /usr/share/mender; exec mender --no-syslog --log-level debug daemon"
 }
+boot() { provision "$@"; power_on "$1"; }
 runs() { [ "$(head -n 1 "$1/data/installed")" = "$2" ]; }
 # installs DESCRIPTION DEVICE ARTIFACT
 installs() {
@@ -101,6 +106,53 @@ pass "and stops the rollout"
 stays "the device has restored its artifact" one maple
 expect "and has tried only once" '^1$' grep -c broken one/data/installations
 stop one
+
+product=pump
+module=one-way
+build 1.0.0
+deploy 1.0.0
+boot four 1.0.0
+wait_for "the device is known" prints four tidegate device list --known --product pump --where site=plant-four
+# damage VERSION
+damage() {
+  build "$1" broken
+  deploy "$1" --max-failure-percent 1 --min-sample 1 --bake 10s
+  reports "a module that cannot roll back fails with $1" four "pump-$1" failed
+  wait_for "the client calls itself inconsistent" grep -aq "$1_INCONSISTENT" four.log
+  stays "and the device keeps the broken payload" four broken
+}
+damage 2.0.0
+quietly tidegate rollback pump --for 60s
+expect "a rollback ends only when that device is repaired" '^1.0.0$' head -n 1 four/data/installed
+damage 3.0.0
+build 3.0.1
+deploy 3.0.1 --supersede
+installs "a fix repairs it too" four 3.0.1
+stop four
+module=file
+
+product=scale
+build 2.0.0 move
+deploy 2.0.0
+spawn former python3 "$suite/former_server.py" 8080 2.0.0
+wait_for "the former server listens" curl -sfo /dev/null http://127.0.0.1:8080/artifact
+for device in five six; do
+  provision $device 1.0.0
+  mv $device/etc/mender.conf $device/data/next.conf
+  sed 's|"ServerURL": .*|"ServerURL": "http://127.0.0.1:8080",|' $device/data/next.conf > $device/etc/mender.conf
+  power_on $device
+  wait_for "$device reboots" test ! -e $device/data/next.conf
+  stop $device KILL
+  power_on $device
+  stays "$device commits the former server's deployment that moves it here" $device move
+done
+stop former
+build 2.1.0
+deploy 2.1.0
+for device in five six; do
+  installs "and $device installs the next release" $device 2.1.0
+  stop $device
+done
 
 # The client sends no header with a download.
 product=meter

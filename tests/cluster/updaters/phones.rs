@@ -63,13 +63,13 @@ impl Phone<'_> {
         let values = [("{device}", self.model), ("{type}", "nightly"), ("{incr}", BUILDS[self.week]), ("{key}", &self.key)];
         let url = values.iter().fold(url.to_owned(), |url, (placeholder, value)| url.replace(placeholder, value));
         let response = connection.get(&url, TIMEOUT).await.unwrap();
-        let listed = response.body["response"].as_array().unwrap_or_else(|| panic!("{url}: {}", response.body));
+        let listed = response.body.as_array().unwrap_or_else(|| panic!("{url}: {}", response.body));
         let first = listed.first()?;
         let week = (self.week + 1..BUILDS.len()).find(|week| first["datetime"] == built_at(*week)).expect("the build is newer");
         let kinds = [true, false].into_iter().filter(|is_incremental| !is_incremental || week == self.week + 1);
         let expected = Vec::from_iter(kinds.map(|is_incremental| file_name(self.model, week, is_incremental)));
-        assert_eq!(Vec::from_iter(listed.iter().map(|entry| entry["filename"].as_str().unwrap())), expected, "{url}");
-        assert!(listed.iter().all(|entry| entry["romtype"] == "nightly" && entry["version"] == "23.2"), "{listed:?}");
+        assert_eq!(Vec::from_iter(listed.iter().map(|entry| entry["files"][0]["filename"].as_str().unwrap())), expected, "{url}");
+        assert!(listed.iter().all(|entry| entry["type"] == "nightly" && entry["version"] == "23.2"), "{listed:?}");
         Some(week)
     }
 }

@@ -54,7 +54,7 @@ reboot_by_checks() {
 }
 
 # scenario PRODUCT PROTOCOL: the suite defines
-#   build VERSION ARCH                             makes a file that shows "ARCH VERSION" once installed, and prints the value for --file
+#   build VERSION ARCH                             makes a file that shows "ARCH VERSION" once installed, and prints the argument for `deploy`
 #   install_update DEVICE ARCH VERSION             runs the client, and prints what it has installed, or "no update"
 #   restart DEVICE ARCH OLD NEW succeeded|failed   lets the client report how the new version has started
 scenario() {

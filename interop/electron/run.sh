@@ -31,7 +31,7 @@ differential() {
   [ "$bytes" -lt 200000 ] || fail "it fetched $bytes bytes"
   pass "it fetched $bytes of 4,000,000 bytes"
 }
-for version in 5.0.0 6.0.0; do publish $version --file "$(build $version x86_64 exe)" --supersede; done
+for version in 5.0.0 6.0.0; do publish $version "$(build $version x86_64 exe)" --supersede; done
 differential "an AppImage is updated by its block map" dist-5.0.0-x86_64/Notes-5.0.0.AppImage '^x86_64 6.0.0'
 differential "so is an NSIS installer, which keeps its name" "dist-5.0.0-x86_64exe/Notes Setup 5.0.0.exe" '^downloaded Notes Setup 6.0.0.exe'
 

@@ -21,7 +21,8 @@ create_fleet_products() {
   create_product fleet cincinnati
   create_product thermo ddi
   echo firmware > image.swu
-  change deploy image.swu --product fleet --version 1.0.0 --stages all=100 --no-wait
+  # Half of its devices fail, and it must stay on offer.
+  change deploy image.swu --product fleet --version 1.0.0 --stages all=100 --max-failure-percent 90 --bake 24h --no-wait
   change deploy image.swu --product thermo --version 1.0.0 --stages all=100 --no-wait
   change rollout complete thermo-1.0.0 --reason "first version"
   change deploy image.swu --product thermo --version 2.0.0 --stages all=100 --no-wait

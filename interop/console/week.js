@@ -15,7 +15,7 @@ async function preview(page, name, label) {
 async function release(page, version, { cohort = "", to, stages }) {
   await page.goto("/");
   await link(page, "New release").click();
-  await page.getByLabel("Product").fill("kiosk");
+  await page.getByRole("textbox", { name: "Product" }).fill("kiosk");
   await page.getByLabel("Cohort").fill(cohort);
   await page.getByLabel("Version").fill(version);
   await page.getByLabel("Files").setInputFiles({ name: "kiosk.img", mimeType: "application/octet-stream", buffer: Buffer.from(version) });

@@ -68,3 +68,12 @@ fn a_full_disk_takes_the_trial_back_only_before_it_was_saved() {
     assert_eq!(device.starts(), "r2");
     assert!(device.machine.may_start(&sha("r2"), device.now));
 }
+
+#[test]
+fn the_frozen_state_of_such_a_trial_still_has_no_way_back() {
+    let mut device = migrating(SERVICE);
+    device.machine.state =
+        serde_json::from_str(include_str!("../../../../../tests/compat/agent-state-2-no-rollback.json")).unwrap();
+    crash_thrice(&mut device, "r2");
+    assert_eq!(wanted(&device), [""; 0]);
+}

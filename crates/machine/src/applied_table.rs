@@ -36,7 +36,7 @@ impl AppliedTable {
         }
     }
 
-    /// Notes a write. Whoever changes a field takes it over from `apply`.
+    /// Records a write. Another writer that changes a field takes its ownership from `apply`.
     pub(crate) fn note_write(&mut self, object: &ObjectRef, before: Option<&Object>, after: Option<&Object>) {
         let Some(applied) = self.get(object) else { return };
         let Some((old, new)) = before.zip(after).map(|(before, after)| (before.wanted(), after.wanted())) else {

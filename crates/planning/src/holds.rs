@@ -25,7 +25,7 @@ pub fn free_id(catalog: &Catalog, product: &ProductId, now: Timestamp, id: impl 
     ids.find(|id| id.as_ref().map_or(true, is_free)).expect("a catalog has fewer holds than there are numbers")
 }
 
-/// A freeze that begins when it is applied. It is a hold of its own, because somebody may rely on the end and reason of another.
+/// A freeze that begins when it is applied. It is a separate hold, so that existing freezes keep their end and reason.
 pub fn freeze(
     catalog: &Catalog,
     product: &ProductId,

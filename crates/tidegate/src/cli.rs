@@ -494,7 +494,7 @@ pub enum Cluster {
     Recover(Recover),
     /// Replace the nodes' signing key and the CA of the peer port; copies of ca.pem stay valid
     RotateKeys {
-        /// Also replace the root CA, because somebody else may have a node's keys. Devices then need the new ca.pem
+        /// Also replace the root CA, because a node's keys may be compromised. Devices then need the new ca.pem
         #[arg(long)]
         compromised: bool,
     },

@@ -108,7 +108,10 @@ async fn a_key_that_has_shown_a_credential_never_counts_without_one() {
         $ sh report d1; sh report d1 d1; sh report d2
         {"accepted":0,[..]
         {"accepted":1,[..]
-        {"accepted":1,[..]"#;
+        {"accepted":1,[..]
+        $ tidegate credential issue --issuer-key key --product app --batch b1 --device full > full
+        $ sh ask $NODE app "full$(seq -f '&attr.a%g=1' 64 | tr -d '\n')" full > /dev/null; sh report full # retry
+        {"accepted":0,[..]"#;
     run(PRIVATE, transcript).await;
 }
 

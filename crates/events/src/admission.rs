@@ -135,7 +135,9 @@ impl Events {
                     let cause = observed(&self.replica.snapshots.peek(), &sighting.product, sender);
                     unproven.extend(cause.map(|cause| (sighting.product.clone(), sighting.device.clone(), cause)));
                     self.watch_boot(&sighting);
-                    record_issuer(&mut sighting, sender == Admitted::Proven);
+                    // An older node stores no more attributes than a check may have, so its fleet state would differ.
+                    let fits = sighting.attributes.len() + 2 <= ATTRIBUTES_MAX || self.replica.has_current_version();
+                    record_issuer(&mut sighting, sender == Admitted::Proven && fits);
                     admitted.push(without_token(sighting));
                 }
                 Err(reason) => discarded.push((sighting, reason)),
@@ -217,7 +219,7 @@ async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result
 fn record_issuer(sighting: &mut Sighting, is_proven: bool) {
     let attributes = &mut sighting.attributes;
     attributes.retain(|name, _| name != BATCH_ATTRIBUTE && name != ISSUER_ATTRIBUTE);
-    if !is_proven || attributes.len() + 2 > ATTRIBUTES_MAX {
+    if !is_proven {
         return;
     }
     let token = DeviceToken::new(&sighting.authorization);

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use tidegate_model::identity::{BATCH_ATTRIBUTE, ISSUER_ATTRIBUTE};
 use tidegate_model::metrics;
 use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
 
@@ -12,6 +13,9 @@ use crate::limits::SIGHTED_FACTS_MAX;
 
 /// The attribute in which a sighting carries a version that has no release. It is not listed with a device's own.
 pub(crate) const VERSION_ATTRIBUTE: &str = "tidegate.version";
+
+/// The attributes that the server adds. They come on top of those that a check may have.
+pub(crate) const SERVER_ATTRIBUTES: [&str; 3] = [QUEUED_ATTRIBUTE, ISSUER_ATTRIBUTE, BATCH_ATTRIBUTE];
 
 /// The number of attributes, then each name and value, then each tag. Numbers are 32 bits, and each text follows its length.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,11 +38,11 @@ impl SeenFacts {
 
     pub(crate) fn of(sighting: &Sighting) -> Self {
         let attributes = sighting.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        // The gateway's own attribute comes on top of those that a check may have.
         let mut reported = 0;
         let is_kept = |(name, _): &(&str, &str)| {
-            reported += usize::from(*name != QUEUED_ATTRIBUTE);
-            *name == QUEUED_ATTRIBUTE || reported <= SIGHTED_FACTS_MAX
+            let is_reported = !SERVER_ATTRIBUTES.contains(name);
+            reported += usize::from(is_reported);
+            !is_reported || reported <= SIGHTED_FACTS_MAX
         };
         let attributes: Vec<_> = attributes.filter(|(name, _)| !metrics::is_metric(name)).filter(is_kept).collect();
         Self::new(attributes.into_iter(), sighting.tags.iter().take(SIGHTED_FACTS_MAX).map(String::as_str))

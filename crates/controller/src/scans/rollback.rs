@@ -11,6 +11,7 @@ use super::{Cursor, Inputs, Scan};
 use crate::contact::{installing_since, silence_limit};
 use crate::event::Ending;
 use crate::fleet::Known;
+use crate::health::facts::SERVER_ATTRIBUTES;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
 use crate::limits::{
@@ -376,6 +377,7 @@ impl Subject {
         let device = to_known_device(known, cohort);
         let runs = device.runs.as_ref().and_then(|id| self.snapshot.catalog().releases().get(id)).map(|stored| &stored.body);
         let attributes = device.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let attributes = attributes.filter(|(name, _)| !SERVER_ATTRIBUTES.contains(name));
         let attributes: Vec<_> = attributes.chain(device.reported_cohort.iter().map(|id| ("cohort", id.as_str()))).collect();
         let tags: Vec<&str> = device.tags.iter().map(String::as_str).collect();
         let request = Request {

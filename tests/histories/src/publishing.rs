@@ -116,7 +116,13 @@ impl Way {
                 );
                 let namespace = "xmlns:sparkle='http://www.andymatuschak.org/xml-namespaces/sparkle'";
                 let text = format!("<rss version='2.0' {namespace}><channel><item>{item}</item></channel></rss>");
-                let target = appcast::Target { product: product(), cohort: stable, channels: Vec::new(), feed_url: None };
+                let target = appcast::Target {
+                    product: product(),
+                    cohort: stable,
+                    channels: Vec::new(),
+                    feed_url: None,
+                    insert_unphased: false,
+                };
                 let objects = Vec::from_iter(cluster.state.catalog().objects());
                 appcast::import(&Source { name: "feed".to_owned(), text }, &target, &objects, cluster.now).ok()?.commands
             }

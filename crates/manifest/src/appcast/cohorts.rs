@@ -55,6 +55,7 @@ pub fn import(source: &Source, target: &Target, objects: &[Object], now: Timesta
     let mut combined = CombinedPlan::new(target.cohort.clone(), &all_known);
     for ((cohort, channel), mut known) in cohorts.iter().zip(all_known) {
         combined.update_known(&mut known);
+        known.insert_unphased = target.insert_unphased;
         let stream = builder.stream(&details, channel.as_deref(), &known, target);
         let planned = stream::plan(&stream, &target.product, cohort, &known);
         combined.add(planned.map_err(|rule| refuse(Invalid::new("", "", rule)))?, channel.as_ref().map(|_| cohort));

@@ -14,4 +14,6 @@ pub struct Target {
     pub channels: Vec<(String, CohortId)>,
     /// The feed's URL, for resolving relative URLs.
     pub feed_url: Option<String>,
+    /// Whether new versions below the highest are imported, which offers them at once.
+    pub insert_unphased: bool,
 }

@@ -13,6 +13,8 @@ pub struct Known {
     pub has_cohort: bool,
     /// True if the cohort's default policy asks for all devices at once, without a gate.
     pub is_unstaged: bool,
+    /// True if the operator asks for new versions below the highest, which cannot be staged.
+    pub insert_unphased: bool,
     /// All releases of the cohort, earliest created first.
     pub releases: Vec<Release>,
     /// Policies of releases of the cohort.

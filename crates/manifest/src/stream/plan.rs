@@ -33,7 +33,10 @@ pub fn plan(stream: &Stream, product: &ProductId, cohort: &CohortId, known: &Kno
     let linked: Vec<&Release> = known.releases.iter().filter(|release| release.linked).collect();
     let graph = graph_of(&linked, &stream.order)?;
     let staged = staged::version(stream, &graph, &linked).filter(|_| !known.is_unstaged);
-    let remaining = staged.map(|staged| staged::without_waiting(stream, &graph, staged));
+    let remaining = match staged {
+        Some(staged) => Some(staged::without_waiting(stream, &graph, staged)),
+        None => (!known.is_unstaged && !known.insert_unphased).then(|| staged::without_insertions(stream, &graph)),
+    };
     let stream = remaining.as_ref().unwrap_or(stream);
     let wanted = wanted(stream, &graph)?;
     let Some((extended, links)) = graph.extended(&wanted) else {

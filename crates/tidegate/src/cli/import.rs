@@ -29,6 +29,9 @@ pub enum Import {
         /// URL of the feed, for resolving relative URLs
         #[arg(long, value_name = "URL")]
         feed_url: Option<String>,
+        /// Also import new versions below the highest. They are offered at once, to the apps that cannot get a higher one
+        #[arg(long)]
+        insert_unphased: bool,
     },
     /// Import electron-updater metadata, e.g. latest-linux.yml, as a draft release
     Electron(ImportFiles),

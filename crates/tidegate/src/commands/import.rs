@@ -36,8 +36,12 @@ async fn run(client: &Client, output: Output, command: &Import) -> Outcome {
             let index = releases.as_deref().map(files::read).transpose()?;
             return streams::import(client, output, stream, Format::Fcos { index }).await;
         }
-        Import::Appcast { stream, channels, beta, feed_url } => {
-            let format = Format::Appcast { channels: channels::of_appcast(channels, beta)?, feed_url: feed_url.clone() };
+        Import::Appcast { stream, channels, beta, feed_url, insert_unphased } => {
+            let format = Format::Appcast {
+                channels: channels::of_appcast(channels, beta)?,
+                feed_url: feed_url.clone(),
+                insert_unphased: *insert_unphased,
+            };
             return streams::import(client, output, stream, format).await;
         }
         Import::Electron(files) => (files, Options::new(Updater::Electron)),

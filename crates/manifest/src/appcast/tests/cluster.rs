@@ -70,6 +70,7 @@ pub fn target() -> Target {
         cohort: CohortId::new("stable").unwrap(),
         channels: Vec::new(),
         feed_url: None,
+        insert_unphased: true,
     }
 }
 

@@ -256,6 +256,20 @@ fn fields_that_a_feed_does_not_carry_survive_an_import() {
 }
 
 #[test]
+fn a_new_lower_version_is_imported_only_on_request() {
+    let items = ["1.0", "3.0", "2.0"].map(|version| item(version, ""));
+    let mut cluster = Cluster::new();
+    cluster.import(&feed(&items[..2]), day(0)).unwrap();
+    let source = crate::Source { name: "appcast.xml".to_owned(), text: feed(&items) };
+    let plan = |insert_unphased| {
+        let target = crate::appcast::Target { insert_unphased, ..super::cluster::target() };
+        shown(&crate::appcast::import(&source, &target, &cluster.objects(), day(1)).unwrap())
+    };
+    assert!(plan(false).starts_with("warning: 2.0: not imported"), "{}", plan(false));
+    assert!(plan(true).starts_with("new release 2.0: offered"), "{}", plan(true));
+}
+
+#[test]
 fn a_new_item_without_phasing_is_staged_and_others_wait_for_it() {
     let items = ["1.0", "2.0", "3.0", "4.0"].map(|version| item(version, &format!("<pubDate>{DATE_TEXT}</pubDate>")));
     let offers =

@@ -13,14 +13,13 @@ pub fn version(stream: &Stream, graph: &Graph, linked: &[&Release]) -> Option<Do
     if new.clone().next_back().is_some_and(Entry::is_critical) {
         return None;
     }
-    let lacks_pace = |entry: &&Entry| entry.rollout == Some(Rollout::Unstated) && !entry.is_critical();
     // A ramp of the document has an origin.
     let is_in_stages = |release: &Release| {
         matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused) && release.published_at.is_none()
     };
     let latest = graph.latest().filter(|index| is_in_stages(linked[*index]));
-    let running = latest.and_then(|index| stream.entry(graph.nodes[index].version)).filter(lacks_pace);
-    running.or_else(|| new.rfind(lacks_pace)).map(|entry| entry.version)
+    let running = latest.and_then(|index| stream.entry(graph.nodes[index].version)).filter(|it| lacks_pace(it));
+    running.or_else(|| new.rfind(|it| lacks_pace(it))).map(|entry| entry.version)
 }
 
 /// The stream without the other new versions. They would be offered at once, or end the stages of `staged`.
@@ -37,4 +36,22 @@ pub fn without_waiting(stream: &Stream, graph: &Graph, staged: DottedVersion) ->
         stream.warnings.push(warning);
     }
     stream
+}
+
+/// The stream without the new versions that have no pace. None of them is [staged](version), so each would be offered at once.
+pub fn without_insertions(stream: &Stream, graph: &Graph) -> Stream {
+    let (mut stream, present) = (stream.clone(), graph.representatives());
+    let is_inserted = |entry: &mut Entry| !present.is_empty() && lacks_pace(entry) && !present.contains_key(&entry.version);
+    let left_out = Vec::from_iter(stream.entries.extract_if(.., is_inserted).map(|entry| entry.text.to_string()));
+    if !left_out.is_empty() {
+        stream.warnings.push(format!(
+            "{}: not imported, because only the highest version can be staged; add --insert-unphased to offer lower ones at once",
+            left_out.join(", ")
+        ));
+    }
+    stream
+}
+
+fn lacks_pace(entry: &Entry) -> bool {
+    entry.rollout == Some(Rollout::Unstated) && !entry.is_critical()
 }

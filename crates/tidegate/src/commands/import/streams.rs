@@ -22,7 +22,7 @@ const NO_INDEX: &str = "the stream names no commits or images, so Zincati is off
 /// The format, with its own options.
 pub enum Format {
     Fcos { index: Option<Source> },
-    Appcast { channels: Vec<(String, CohortId)>, feed_url: Option<String> },
+    Appcast { channels: Vec<(String, CohortId)>, feed_url: Option<String>, insert_unphased: bool },
 }
 
 /// Runs one of these imports.
@@ -73,8 +73,9 @@ fn plan(format: Format, source: &Source, target: &Target, objects: &[Object]) ->
             plan.warnings.push(NO_INDEX.to_owned());
             (Protocol::Cincinnati, plan)
         }
-        Format::Appcast { channels, feed_url } => {
-            let target = appcast::Target { product: product.clone(), cohort: cohort.clone(), channels, feed_url };
+        Format::Appcast { channels, feed_url, insert_unphased } => {
+            let target =
+                appcast::Target { product: product.clone(), cohort: cohort.clone(), channels, feed_url, insert_unphased };
             (Protocol::Sparkle, appcast::import(source, &target, objects, time::now())?)
         }
     })

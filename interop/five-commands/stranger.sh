@@ -39,9 +39,10 @@ for n in 1 2 3; do
     stranger $command > refusal 2>&1 && grep -q UNAUTHENTICATED refusal || fail "$command: $(cat refusal)"
   done
   answers 000 "https://10.0.0.$n:7600/"
-  for path in "" products/web; do
-    answers '200|401' "https://10.0.0.$n:7800/$path" --location
+  # The body of the console's refusal is its sign-in form.
+  for path in "" releases/web devices.csv audit cluster; do
+    answers 401 "https://10.0.0.$n:7800/$path"
     grep -q 'API token' body && ! grep -q 'web-1.0.0' body || fail "the console shows /$path without a token"
   done
 done
-pass "a client without a credential gets only health probes and the sign-in page"
+pass "a client without a credential gets nothing but health probes"

@@ -60,12 +60,27 @@ impl Admin {
     }
 
     /// The keyring for a backup, encrypted.
-    pub async fn export_keys(&self, caller: &Caller, _: admin::ExportKeysRequest) -> Result<admin::ExportKeysResponse> {
+    pub async fn export_keys(&self, caller: &Caller, request: admin::ExportKeysRequest) -> Result<admin::ExportKeysResponse> {
         let replica = &self.authorize(caller, Action::Backup)?.replica;
-        let (keys, mut response) = (replica.keys().await?, admin::ExportKeysResponse::default());
+        let ensure = |keyring: &mut Keyring| {
+            if request.with_recovery_key || keyring.signing_keys().next().is_some() {
+                keyring.ensure_recovery_key(|bytes| replica.platform.random.fill(bytes));
+            }
+            Ok(())
+        };
+        let keys = if request.with_recovery_key {
+            let action = "read the recovery key";
+            self.authorize(caller, Action::ManageCluster)?;
+            self.require_permit(caller, Role::Admin, None, action.to_owned()).await?;
+            replica.audited(&caller.principal, action, replica.change_keys(ensure)).await?
+        } else {
+            replica.change_keys(ensure).await?
+        };
+        let mut response = admin::ExportKeysResponse::default();
         if let Some(key) = keys.keyring.recovery_key() {
             response.sealed = key.seal(keys.keyring.to_json(), |nonce| replica.platform.random.fill(nonce)).into();
             response.file_name = key.file_name();
+            response.recovery_key = if request.with_recovery_key { key.to_string() } else { String::new() };
         }
         Ok(response)
     }

@@ -60,6 +60,16 @@ impl Client {
         self.call(Kind::Read, &admin::ExportKeysRequest::default(), rpc!(AccessServiceClient::export_keys)).await
     }
 
+    /// The key that decrypts the cluster's keys in its backups.
+    ///
+    /// # Errors
+    /// [`Error::Refused`], also with `REVIEW_REQUIRED`.
+    pub async fn recovery_key(&self) -> Result<String, Error> {
+        let mut request = admin::ExportKeysRequest::default();
+        request.with_recovery_key = true;
+        Ok(self.call(Kind::Read, &request, rpc!(AccessServiceClient::export_keys)).await?.recovery_key)
+    }
+
     /// The device keys that several machines share.
     ///
     /// # Errors

@@ -188,7 +188,12 @@ impl Keyring {
         Ok(current.issue(public, names, usage, now)? + &String::from_iter(chain.chain(own)))
     }
 
-    /// The key that encrypts it in backups. Only a cluster from `tidegate init` has one.
+    /// Creates the recovery key, unless it has one.
+    pub fn ensure_recovery_key(&mut self, fill: impl FnOnce(&mut [u8])) {
+        self.recovery_key.get_or_insert_with(|| RecoveryKey::generate(fill));
+    }
+
+    /// The key that encrypts it in backups. A cluster that `tidegate init` did not create has none until it needs one.
     #[must_use]
     pub fn recovery_key(&self) -> Option<&RecoveryKey> {
         self.recovery_key.as_ref()

@@ -57,12 +57,7 @@ fn credentials(state: &State) -> Vec<String> {
         all.push(format!("{product}: review {review}, device identity {}, revocations: {revoked}", trust.identity.as_str()));
         all.extend(trust.issuers.iter().map(|key| format!("{product}: issuer {key}")));
         all.extend(trust.enrolments.iter().map(|token| format!("{product}: enrolment token of batch {}", token.batch)));
-        all.extend(trust.repository.iter().map(|repository| {
-            format!(
-                "{product}: TUF root {}; without the cluster's keys, agents install nothing until you run `tidegate trust rotate`",
-                repository.roots.len()
-            )
-        }));
+        all.extend(trust.repository.iter().map(|repository| format!("{product}: TUF root {}", repository.roots.len())));
     }
     all
 }

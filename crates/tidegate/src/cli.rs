@@ -492,6 +492,8 @@ pub enum Cluster {
     },
     /// Recover from permanent quorum loss, using the data of one surviving node
     Recover(Recover),
+    /// Print the key that decrypts the cluster's private keys in its backups. Keep it apart from them
+    RecoveryKey,
     /// Replace the nodes' signing key and the CA of the peer port; copies of ca.pem stay valid
     RotateKeys {
         /// Also replace the root CA, because a node's keys may be compromised. Devices then need the new ca.pem

@@ -110,15 +110,21 @@ pub struct RotateKeysResponse {
 }
 #[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ExportKeysRequest {}
+pub struct ExportKeysRequest {
+    /// Also return the recovery key. That needs the role `admin`, and is audited.
+    #[prost(bool, tag = "1")]
+    pub with_recovery_key: bool,
+}
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ExportKeysResponse {
-    /// Both are empty if the cluster has no recovery key.
+    /// Both are empty if the cluster has no keys yet.
     #[prost(string, tag = "1")]
     pub file_name: ::prost::alloc::string::String,
     #[prost(bytes = "bytes", tag = "2")]
     pub sealed: ::prost::bytes::Bytes,
+    #[prost(string, tag = "3")]
+    pub recovery_key: ::prost::alloc::string::String,
 }
 #[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -27,7 +27,7 @@ pub struct Restore {
     /// Backup file, or a directory to use its newest backup
     #[arg(long, value_name = "FILE|DIR")]
     pub backup: PathBuf,
-    /// For a cluster from `tidegate init`: the recovery key, which decrypts its CA and signing keys
+    /// The recovery key of the backed-up cluster, which decrypts its CA and signing keys
     #[arg(long, value_name = "FILE")]
     pub recovery_key_file: Option<PathBuf>,
     /// List the rollouts, overrides and tokens in the backup, and write nothing

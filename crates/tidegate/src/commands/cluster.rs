@@ -48,6 +48,7 @@ pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outc
         Cluster::Settings { changes } => settings(client, output, changes).await?,
         Cluster::Webhooks => webhooks(client, output).await?,
         Cluster::Verify => verify(client, output).await?,
+        Cluster::RecoveryKey => crate::output::print_line(client.recovery_key().await?),
         Cluster::RotateKeys { compromised } => super::rotate_keys::rotate_keys(client, *compromised).await?,
         Cluster::GrantAdmin(_) | Cluster::Restore(_) | Cluster::Recover(_) => {
             unreachable!("they need no client, so `main` runs them")

@@ -43,6 +43,12 @@ pub fn restore_into(config: &Config, path: &Path, recovery_key: Option<&Path>, f
     let cluster =
         begin(config, flags, |options| new_epoch::restore(config, &Platform::system(), path, Options { keyring, ..options }))?;
     note(format!("restored {}", path.display()));
+    let signed = cluster.source.trust().products.iter().filter(|(_, trust)| trust.repository.is_some());
+    for (product, _) in signed.filter(|_| recovery_key.is_none()) {
+        note(format!(
+            "warning: without the recovery key, agents install nothing until you run: tidegate trust rotate --product {product}"
+        ));
+    }
     Ok(cluster)
 }
 

@@ -10,7 +10,7 @@ use tidegate_platform::Platform;
 use crate::exit::{Failure, Outcome};
 use crate::files;
 
-/// Stores them, if the cluster has a recovery key, and returns the path.
+/// Stores them, if the cluster has any, and returns the path.
 pub async fn save(client: &Client, backup: &Path) -> Outcome<Option<PathBuf>> {
     let response = client.export_keys().await?;
     let Some(name) = Path::new(&response.file_name).file_name() else { return Ok(None) };

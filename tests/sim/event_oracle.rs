@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_proto::admin::v1::RecordedEvent;
 use tidegate_proto::device::v1::InstallEvent;
 
@@ -16,7 +16,7 @@ pub struct EventOracle {
     /// In the order of acknowledgement, including duplicates.
     pub acknowledged: Vec<InstallEvent>,
     /// By index: the response and the evidence of the first node that applied the entry.
-    applied: BTreeMap<u64, (Bytes, Health)>,
+    applied: BTreeMap<u64, (Bytes, FleetState)>,
     /// The index that each node applied last.
     pub indexes: BTreeMap<u64, u64>,
     by_position: BTreeMap<u64, RecordedEvent>,
@@ -25,7 +25,7 @@ pub struct EventOracle {
 }
 
 impl EventOracle {
-    pub fn applied(&mut self, node: u64, index: u64, response: &Bytes, evidence: Health) -> Result<(), String> {
+    pub fn applied(&mut self, node: u64, index: u64, response: &Bytes, evidence: FleetState) -> Result<(), String> {
         self.indexes.insert(node, index);
         if self.applied.entry(index).or_insert((response.clone(), evidence)).0 != *response {
             return Err(format!("node {node} has a different response to event log entry {index}"));
@@ -33,7 +33,7 @@ impl EventOracle {
         Ok(())
     }
 
-    pub fn published(&mut self, node: u64, index: u64, evidence: &Health) -> Result<(), String> {
+    pub fn published(&mut self, node: u64, index: u64, evidence: &FleetState) -> Result<(), String> {
         self.indexes.insert(node, index);
         if self.applied.range(..=index).next_back().is_some_and(|(_, (_, expected))| !expected.rows().eq(evidence.rows())) {
             return Err(format!("node {node} has different evidence at event log index {index}"));

@@ -2,7 +2,7 @@
 
 mod fleet;
 
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_machine::{Code, known_failure};
 use tidegate_model::{Catalog, Command, ObjectRef, RequestId, Timestamp};
 use tidegate_planning::deployment::{self, Context, Intent, Plan, Refusal, wire};
@@ -44,8 +44,8 @@ impl Admin {
     pub fn plan_deploy(&self, caller: &Caller, view: &View, intent: &Intent) -> Result<Result<Plan, Refusal>> {
         self.authorize(caller, Action::WriteCatalog)?;
         require_scope(caller, &view.catalog, intent)?;
-        let health = view.fleet_error.is_none().then_some(&view.health);
-        Ok(plan(intent, &view.catalog, health, view.now))
+        let fleet_state = view.fleet_error.is_none().then_some(&view.fleet_state);
+        Ok(plan(intent, &view.catalog, fleet_state, view.now))
     }
 
     async fn deploy_once(
@@ -59,10 +59,10 @@ impl Admin {
         let state = &published.state;
         require_scope(caller, state.catalog(), intent)?;
         let needs_fleet = request.dry_run || matches!(intent, Intent::Release(_));
-        let health = if needs_fleet { current_evidence(node).await } else { None };
-        let (has_fleet, catalog, wanted) = (health.is_some(), node.scoped.of(caller, state.catalog()), intent.clone());
+        let fleet_state = if needs_fleet { current_evidence(node).await } else { None };
+        let (has_fleet, catalog, wanted) = (fleet_state.is_some(), node.scoped.of(caller, state.catalog()), intent.clone());
         let now = node.display_time(&published);
-        let planned = node.replica.blocking("release plan", move || plan(&wanted, &catalog, health.as_ref(), now)).await?;
+        let planned = node.replica.blocking("release plan", move || plan(&wanted, &catalog, fleet_state.as_ref(), now)).await?;
         let mut plan = planned.map_err(refusal_error)?;
         if request.acknowledge {
             plan.command = plan.command.map(known_failure::acknowledged);
@@ -115,9 +115,9 @@ pub fn refusal_error(refusal: Refusal) -> RequestError {
     }
 }
 
-fn plan(intent: &Intent, catalog: &Catalog, health: Option<&Health>, now: Timestamp) -> Result<Plan, Refusal> {
+fn plan(intent: &Intent, catalog: &Catalog, fleet_state: Option<&FleetState>, now: Timestamp) -> Result<Plan, Refusal> {
     let fleet = |product: &_, cohort: &_, selector: &_| {
-        health.map(|health| fleet::count(catalog, health, product, cohort, selector)).unwrap_or_default()
+        fleet_state.map(|fleet_state| fleet::count(catalog, fleet_state, product, cohort, selector)).unwrap_or_default()
     };
     deployment::plan(intent, &Context { catalog, now, fleet: &fleet })
 }
@@ -130,7 +130,7 @@ fn require_scope(caller: &Caller, catalog: &Catalog, intent: &Intent) -> Result<
 }
 
 /// The fleet state, unless it is unavailable or may be behind. A release does not wait for it.
-async fn current_evidence(node: &Backends) -> Option<Health> {
+async fn current_evidence(node: &Backends) -> Option<FleetState> {
     tokio::time::timeout(VIEW_TIMEOUT, node.read(admin::Consistency::Linearizable.into())).await.ok()?.ok()?;
     node.events.require_loaded().ok().map(|()| node.events.evidence())
 }

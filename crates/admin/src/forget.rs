@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidegate_controller::{Health, known_device};
+use tidegate_fleet::{FleetState, known_device};
 use tidegate_machine::Code;
 use tidegate_machine::limits::{AUDIT_NAMES_MAX, BATCH_MAX};
 use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
@@ -44,8 +44,8 @@ impl Admin {
         let keys = request.keys.iter().map(|key| id("keys", key, DeviceKey::new)).collect::<Result<_>>()?;
         let (published, product) = node.product(&request.product, admin::Consistency::Linearizable.into()).await?;
         let erasure = Arc::new(Erasure { product, keys, decommission: request.decommission });
-        let (wanted, health) = (Arc::clone(&erasure), node.events.evidence());
-        let devices = node.replica.blocking("forget", move || wanted.found(published.state.catalog(), &health)).await?;
+        let (wanted, fleet_state) = (Arc::clone(&erasure), node.events.evidence());
+        let devices = node.replica.blocking("forget", move || wanted.found(published.state.catalog(), &fleet_state)).await?;
         // It erases failures too. The digest binds the approval to these keys without storing them.
         let keys = Digest::of("keys", request.keys.join("\n").as_bytes());
         self.require_permit(caller, Role::Operate, Some(&erasure.product.id), format!("{} (keys {keys})", erasure.action()))
@@ -91,12 +91,12 @@ impl Admin {
 
 impl Erasure {
     /// What the cluster has of each device.
-    fn found(&self, catalog: &Catalog, health: &Health) -> Vec<admin::ForgottenDevice> {
+    fn found(&self, catalog: &Catalog, fleet_state: &FleetState) -> Vec<admin::ForgottenDevice> {
         let find = |key: &DeviceKey| {
             let state = self.record(catalog, key).map(DeviceRecord::state);
             admin::ForgottenDevice {
                 key: key.to_string(),
-                was_seen: known_device(catalog, health, &self.product, key).is_some_and(|device| device.seen_at.is_some()),
+                was_seen: known_device(catalog, fleet_state, &self.product, key).is_some_and(|device| device.seen_at.is_some()),
                 was_registered: state.is_some(),
                 was_decommissioned: state == Some(DeviceState::Decommissioned),
                 ..admin::ForgottenDevice::default()

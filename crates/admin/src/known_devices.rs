@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use tidegate_controller::{
-    DeviceFilter, KnownDevice, OutcomeCounts, Scanned, count_outcomes, count_versions, known_device, known_devices,
-};
+use tidegate_controller::{OutcomeCounts, count_outcomes};
+use tidegate_fleet::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
 use tidegate_model::{Catalog, CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::CheckRequest;
@@ -32,9 +31,9 @@ impl Admin {
             tags: request.tags.into_iter().collect(),
             runs: request.runs.as_deref().map(|release| id("runs", release, ReleaseId::new)).transpose()?,
         };
-        let (health, size) = (node.events.evidence(), page_size(request.page_size));
+        let (fleet_state, size) = (node.events.evidence(), page_size(request.page_size));
         let page = move || {
-            let scanned = known_devices(published.state.catalog(), &health, &product, last.as_ref(), &filter);
+            let scanned = known_devices(published.state.catalog(), &fleet_state, &product, last.as_ref(), &filter);
             page(scanned, size)
         };
         node.query("known devices", page).await
@@ -63,12 +62,12 @@ impl Admin {
     ) -> Result<admin::CountVersionsResponse> {
         let node = self.authorize_for(caller, Action::ReadFleet, Some(&request.product))?;
         let (published, product) = node.product(&request.product, request.consistency).await?;
-        let health = node.events.evidence();
+        let fleet_state = node.events.evidence();
         let as_of_ms = node.replica.platform.clock.wall_ms();
         let count = move || {
-            let now = count_versions(published.state.catalog(), &health, &product, request.attribute.as_deref());
+            let now = count_versions(published.state.catalog(), &fleet_state, &product, request.attribute.as_deref());
             let since = request.since_ms.map(Timestamp::from_millis);
-            let past = since.map(|since| (health.past_versions(&product.id, since), since));
+            let past = since.map(|since| (fleet_state.past_versions(&product.id, since), since));
             let past = past.into_iter().flat_map(|(changes, since)| changes.into_iter().map(move |change| (change, since)));
             admin::CountVersionsResponse {
                 now: now
@@ -99,9 +98,9 @@ impl Admin {
         let release = id("release", &request.release, ReleaseId::new)?;
         let published = node.read(request.consistency).await?;
         caller.require_object(published.state.catalog(), &ObjectRef::Release(release.clone()))?;
-        let (health, now) = (node.events.evidence(), node.replica.now());
+        let (fleet_state, now) = (node.events.evidence(), node.replica.now());
         let of = release.clone();
-        let count = move || count_outcomes(published.state.catalog(), &health, &of, request.attribute.as_deref(), now);
+        let count = move || count_outcomes(published.state.catalog(), &fleet_state, &of, request.attribute.as_deref(), now);
         let counted = node.query("outcomes", count).await?;
         let counted = counted.ok_or_else(|| RequestError::not_found(&ObjectRef::Release(release)))?;
         Ok(admin::CountOutcomesResponse {

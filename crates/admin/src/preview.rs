@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tidegate_check::CheckRequest;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
-use tidegate_controller::{KnownDevice, known_device};
 use tidegate_eligibility::{Snapshot, compile};
+use tidegate_fleet::{KnownDevice, known_device};
 use tidegate_model::{Command, DeviceKey, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp};
 use tidegate_planning::audience::Audience;
 use tidegate_planning::comparison::FleetComparison;
@@ -56,8 +56,8 @@ impl Admin {
         let product_of =
             |object: ObjectRef| run.after.product_named(&object).or_else(|| run.before.catalog().product_named(&object));
         let products: BTreeSet<ProductId> = run.changes.iter().filter_map(|change| product_of(change.reference())).collect();
-        let (health, run) = (node.events.evidence(), run.clone());
-        let rows = products.iter().map(|product| health.usage(product).devices).sum();
+        let (fleet_state, run) = (node.events.evidence(), run.clone());
+        let rows = products.iter().map(|product| fleet_state.usage(product).devices).sum();
         let key = format!("impact {}", command.digest());
         let scan = async move {
             let audience = Audience::of(&run.after, &run.changes, &products);
@@ -75,10 +75,11 @@ impl Admin {
     ) -> Result<Scanned<FleetComparison>> {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let (catalog, now, mut impact) = (run.before.catalog(), node.replica.decision_time(), Impact::of(run));
-        let health = node.events.evidence();
+        let fleet_state = node.events.evidence();
         for (product, key) in devices {
             caller.require(Some(product.as_str()))?;
-            let device = catalog.products().get(product).and_then(|stored| known_device(catalog, &health, &stored.body, key));
+            let device =
+                catalog.products().get(product).and_then(|stored| known_device(catalog, &fleet_state, &stored.body, key));
             device.into_iter().for_each(|device| impact.add(product, None, device, now));
         }
         Ok(Scanned { value: Arc::new(impact.counts), percent: None, as_of: now })

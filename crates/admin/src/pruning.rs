@@ -84,12 +84,12 @@ pub(crate) async fn plan_now(
     only: BTreeSet<ReleaseId>,
 ) -> Result<Planned> {
     events.sync_registers().await?;
-    let (published, health, now) = (replica.read_linearizable().await?, events.evidence(), replica.now());
+    let (published, fleet_state, now) = (replica.read_linearizable().await?, events.evidence(), replica.now());
     events.require_loaded()?;
     let stored = published.state.catalog().products().get(&product);
     let unverified = stored.map(|stored| events.unverified_use(&stored.body, now)).transpose()?.unwrap_or_default();
     let work = move || {
-        let plan = plan_pruning(&published.state, (&health, &unverified), &product, rule, &only, now);
+        let plan = plan_pruning(&published.state, (&fleet_state, &unverified), &product, rule, &only, now);
         Planned { batch: retention::first_batch(&published.state, &product, &plan), published, plan }
     };
     replica.blocking("prune releases", work).await

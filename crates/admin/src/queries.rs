@@ -5,10 +5,10 @@ use std::future::ready;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
-use tidegate_controller::KnownDevice;
 use tidegate_controller::scans::{
     Census, CensusScan, Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan,
 };
+use tidegate_fleet::KnownDevice;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{CheckRequest, CheckResponse, InstallEventKind};
@@ -40,14 +40,14 @@ impl Admin {
     /// The devices of a product, by their cohort and their release.
     pub async fn census(&self, caller: &Caller, view: &View, product: &ProductId, demand: Demand) -> Result<Scanned<Census>> {
         let node = self.authorize_for(caller, Action::ReadFleet, Some(product.as_str()))?;
-        let rows = view.health.usage(product).devices;
+        let rows = view.fleet_state.usage(product).devices;
         node.scans.get(format!("census {product}"), (demand, rows), ready(Ok(CensusScan::new(product.clone())))).await
     }
 
     /// The attempts at a release, over time and by model.
     pub async fn timeline(&self, caller: &Caller, view: &View, release: &ReleaseId, demand: Demand) -> Result<Scanned<Timeline>> {
         let node = self.authorize(caller, Action::ReadFleet)?;
-        let rows = view.health.outcomes(release).values().map(|outcomes| outcomes.attempted).sum();
+        let rows = view.fleet_state.outcomes(release).values().map(|outcomes| outcomes.attempted).sum();
         node.scans.get(format!("timeline {release}"), (demand, rows), ready(Ok(TimelineScan::new(release.clone())))).await
     }
 
@@ -62,7 +62,7 @@ impl Admin {
     ) -> Result<Scanned<Found>> {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let (products, stepper) = (products(view, &query), node.scans.stepper.clone());
-        let rows = products.iter().map(|product| view.health.usage(product).devices).sum();
+        let rows = products.iter().map(|product| view.fleet_state.usage(product).devices).sum();
         let key = format!("search {query:?} {sort:?} {is_descending} {}", caller.terms.scope());
         node.scans
             .get(

@@ -86,10 +86,10 @@ impl Stepper {
         work: impl FnOnce(Inputs<'_>) -> T + Send + 'static,
     ) -> Result<(T, Duration)> {
         let _turn = self.turn.lock().await;
-        let (published, health, now) = (self.replica.published()?, self.events.evidence(), self.replica.decision_time());
+        let (published, fleet_state, now) = (self.replica.published()?, self.events.evidence(), self.replica.decision_time());
         let run = move || {
             let began = Instant::now();
-            (work(Inputs { catalog: published.state.catalog(), health: &health, now }), began.elapsed())
+            (work(Inputs { catalog: published.state.catalog(), fleet_state: &fleet_state, now }), began.elapsed())
         };
         let result = self.replica.blocking("fleet scan", run).await?;
         self.events.require_loaded().map(|()| result)

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use tidegate_controller::scans::{Inputs, Scan};
 use tidegate_controller::status::{Counters, Statuses};
-use tidegate_controller::{Health, RolloutView, has_counters};
+use tidegate_controller::{RolloutView, has_counters};
+use tidegate_fleet::FleetState;
 use tidegate_model::{Catalog, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
@@ -21,7 +22,7 @@ pub struct View {
     /// The objects.
     pub catalog: Catalog,
     /// The evidence. It is incomplete while `fleet_error` is set.
-    pub health: Health,
+    pub fleet_state: FleetState,
     /// Why the fleet state cannot be used.
     pub fleet_error: Option<String>,
     /// The statuses of the releases in `catalog`.
@@ -47,7 +48,7 @@ impl Admin {
         let before = |age: Duration| Timestamp::from_millis(now.as_millis() - i64::try_from(age.as_millis()).unwrap_or_default());
         Ok(View {
             catalog: node.scoped.of(caller, published.state.catalog()),
-            health: node.events.evidence(),
+            fleet_state: node.events.evidence(),
             fleet_error: node.events.unavailable_reason(),
             statuses: node.events.statuses(&published.state, now),
             now,

@@ -67,7 +67,7 @@ impl<'a> Context<'a> {
 
     /// The number of devices that run a release.
     pub fn running(&self, release: &Release) -> u64 {
-        let mut versions = self.view.health.current_versions(&release.product);
+        let mut versions = self.view.fleet_state.current_versions(&release.product);
         versions.find(|(runs, _)| *runs == Some(&release.id)).map_or(0, |(_, devices)| devices)
     }
 

@@ -10,12 +10,13 @@ use tidegate_model::{Span, Timestamp};
 
 use crate::adaptive::End;
 use crate::adaptive::control::Counted;
-use crate::bucket::round_down;
 use crate::gate_counts::{StageCounts, Tally};
-use crate::health::spans::class as age_class;
-use crate::limits::{AGES_TESTED, DEADLINE_BUCKET, FALSE_ALARMS};
+use crate::limits::{AGES_TESTED, FALSE_ALARMS};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
+use tidegate_fleet::bucket::round_down;
+use tidegate_fleet::limits::DEADLINE_BUCKET;
+use tidegate_fleet::spans::class as age_class;
 
 /// When devices reported success, and how long the ones that failed later had run the release.
 #[derive(Clone, Debug, Default)]
@@ -28,16 +29,16 @@ pub(crate) struct Ages {
 impl Ages {
     /// Counts devices that reported success at `at`. A negative number removes them.
     pub(crate) fn add_installed(&mut self, at: Timestamp, devices: i64) {
-        crate::bucket::add(&mut self.installed, round_down(at, DEADLINE_BUCKET), devices);
+        tidegate_fleet::bucket::add(&mut self.installed, round_down(at, DEADLINE_BUCKET), devices);
     }
 
     /// Counts devices that reported success at `installed_at`, and failed later. A negative number removes them.
     pub(crate) fn add_failed(&mut self, installed_at: Timestamp, end: End, devices: i64) {
         let (End::Failure(at) | End::Crashes(at)) = end;
         let age = age_class(at.since(installed_at));
-        crate::bucket::add(&mut self.failed_or_crashed, age, devices);
+        tidegate_fleet::bucket::add(&mut self.failed_or_crashed, age, devices);
         if matches!(end, End::Failure(_)) {
-            crate::bucket::add(&mut self.failed, age, devices);
+            tidegate_fleet::bucket::add(&mut self.failed, age, devices);
         }
     }
 

@@ -11,21 +11,21 @@ use tidegate_model::{
 
 use crate::batch;
 use crate::diff::{changed_keys, changed_members};
-use crate::health::Health;
+use tidegate_fleet::FleetState;
 
 /// The rollbacks and failed attempts that may still need a hold, and the inputs in which they were found.
 #[derive(Clone, Default)]
 pub(crate) struct Backoffs {
     catalog: Catalog,
-    health: Health,
+    fleet_state: FleetState,
     roll_backs: BTreeSet<(ProductId, BundleId, DeviceKey)>,
     failures: BTreeSet<(ReleaseId, DeviceKey)>,
 }
 
 impl Backoffs {
     /// Holds that are not written yet, a bounded number in each command.
-    pub(crate) fn due(&mut self, catalog: &Catalog, health: &Health, now: Timestamp) -> Vec<Command> {
-        self.find_changes(catalog, health);
+    pub(crate) fn due(&mut self, catalog: &Catalog, fleet_state: &FleetState, now: Timestamp) -> Vec<Command> {
+        self.find_changes(catalog, fleet_state);
         let mut missing: BTreeMap<HoldId, HoldSpec> = BTreeMap::new();
         // Of two holds on one device and bundle, the longer one is written.
         let mut is_needed = |hold: Option<HoldSpec>| {
@@ -36,12 +36,12 @@ impl Backoffs {
             }
             true
         };
-        self.roll_backs.retain(|key| health.roll_backs.contains(key) && is_needed(after_rollback(catalog, key, now)));
-        self.failures.retain(|key| is_needed(after_failures(catalog, health, key, now)));
+        self.roll_backs.retain(|key| fleet_state.roll_backs.contains(key) && is_needed(after_rollback(catalog, key, now)));
+        self.failures.retain(|key| is_needed(after_failures(catalog, fleet_state, key, now)));
         batch::holds(missing.into_values())
     }
 
-    fn find_changes(&mut self, catalog: &Catalog, health: &Health) {
+    fn find_changes(&mut self, catalog: &Catalog, fleet_state: &FleetState) {
         let is_shortened = |old: &Hold, new: Option<&Hold>| {
             old.kind == HoldKind::Backoff
                 && new.is_none_or(|new| new.until.is_some_and(|new| old.until.is_none_or(|old| new < old)))
@@ -56,12 +56,12 @@ impl Backoffs {
             || changed_keys(self.catalog.products(), catalog.products()).next().is_some()
             || changed_keys(self.catalog.bundles(), catalog.bundles()).next().is_some()
         {
-            self.health = Health::new();
+            self.fleet_state = FleetState::new();
         }
-        self.roll_backs.extend(changed_members(&self.health.roll_backs, &health.roll_backs).cloned());
-        self.failures.extend(changed_keys(&self.health.failed_trials, &health.failed_trials).cloned());
-        self.failures.extend(changed_members(&self.health.newly_unhealthy, &health.newly_unhealthy).cloned());
-        (self.catalog, self.health) = (catalog.clone(), health.clone());
+        self.roll_backs.extend(changed_members(&self.fleet_state.roll_backs, &fleet_state.roll_backs).cloned());
+        self.failures.extend(changed_keys(&self.fleet_state.failed_attempts, &fleet_state.failed_attempts).cloned());
+        self.failures.extend(changed_members(&self.fleet_state.newly_unhealthy, &fleet_state.newly_unhealthy).cloned());
+        (self.catalog, self.fleet_state) = (catalog.clone(), fleet_state.clone());
     }
 }
 
@@ -82,16 +82,16 @@ fn after_rollback(
 /// A device that a failure has left broken does not retry by itself. It is held after one, because the end of the hold tells it to retry.
 fn after_failures(
     catalog: &Catalog,
-    health: &Health,
+    fleet_state: &FleetState,
     (release, device): &(ReleaseId, DeviceKey),
     now: Timestamp,
 ) -> Option<HoldSpec> {
     let release = &catalog.releases().get(release)?.body;
-    let (retry, trial) = (catalog.products().get(&release.product)?.body.retry, health.trial(&release.id, device)?);
-    let is_broken = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
-        && health.device(&release.product, device)?.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
+    let (retry, attempt) = (catalog.products().get(&release.product)?.body.retry, fleet_state.attempt(&release.id, device)?);
+    let is_broken = attempt.outcomes.last().is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
+        && fleet_state.device(&release.product, device)?.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
     let limit = if is_broken { 1 } else { usize::try_from(retry?.limit).unwrap_or(usize::MAX).max(1) };
-    let failed_at = trial.failures[(trial.failures.len() / limit * limit).checked_sub(1)?];
+    let failed_at = attempt.failures[(attempt.failures.len() / limit * limit).checked_sub(1)?];
     let until = retry.map(|retry| failed_at.plus(retry.backoff));
     let id = memory_id(&release.product, device, &release.bundle);
     let lasts = |hold: &Hold| hold.until.is_none_or(|found| until.is_some_and(|until| found >= until));

@@ -10,7 +10,6 @@ use crate::device_reports::DeviceReports;
 use crate::due::{Idle, Round, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
 use crate::grace::Outage;
-use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::queries::{DueQuery, Queries, Series};
 use crate::rollbacks::Rollbacks;
@@ -18,6 +17,7 @@ use crate::rollout_view::RolloutView;
 use crate::status::Counters;
 use crate::update_slots::UpdateSlots;
 use crate::{limits, quota};
+use tidegate_fleet::FleetState;
 
 /// Computes the commands that are due.
 ///
@@ -89,15 +89,15 @@ impl Controller {
     /// The commands due at `now`, in order: one per log entry, at most one per release. Apply them and call again until the result
     /// is empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
     #[must_use]
-    pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
-        let mut commands = quota::holds_due(state, health, self.is_log_full, now);
-        commands.extend(self.backoffs.due(state.catalog(), health, now));
-        commands.extend(self.rollbacks.due(state.catalog(), health, self.outage, self.is_log_full, now));
-        let (reports, idle) = self.update(state, health, now, self.slice_rows());
+    pub fn due(&mut self, state: &State, fleet_state: &FleetState, now: Timestamp) -> Vec<Command> {
+        let mut commands = quota::holds_due(state, fleet_state, self.is_log_full, now);
+        commands.extend(self.backoffs.due(state.catalog(), fleet_state, now));
+        commands.extend(self.rollbacks.due(state.catalog(), fleet_state, self.outage, self.is_log_full, now));
+        let (reports, idle) = self.update(state, fleet_state, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle).into_iter().filter(|command| !needs_operator(state, &reports, command)));
         // Without reports, no slot can be known to be free.
         if !self.is_log_full {
-            commands.extend(self.update_slots.due(state.catalog(), health, &self.ledgers, now));
+            commands.extend(self.update_slots.due(state.catalog(), fleet_state, &self.ledgers, now));
         }
         // Stopping a bad release must not wait for the steps of other rollouts.
         commands.sort_by_key(|command| !is_gate_failure(command));
@@ -107,11 +107,11 @@ impl Controller {
 
     /// The next time after `now` at which a command may become due without new input. While a scan is pending, that is at once.
     #[must_use]
-    pub fn next_due(&mut self, state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
+    pub fn next_due(&mut self, state: &State, fleet_state: &FleetState, now: Timestamp) -> Option<Timestamp> {
         // The next slice is left to `due`, which can act on it.
         let scan_rows_max = if self.scan_rows_max.is_some() { 0 } else { u64::MAX };
         let others = self.rollbacks.next_due(now).into_iter().chain(self.update_slots.next_due(now));
-        let (reports, idle) = self.update(state, health, now, scan_rows_max);
+        let (reports, idle) = self.update(state, fleet_state, now, scan_rows_max);
         if reports.ledgers.incomplete().next().is_some() {
             return Some(now.plus(Span::from_millis(1)));
         }
@@ -121,18 +121,18 @@ impl Controller {
     /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout. It ignores
     /// [`Self::scan_rows_max`].
     #[must_use]
-    pub fn explain(&mut self, state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
-        match self.look_up_after(state, health, release, now, u64::MAX)? {
+    pub fn explain(&mut self, state: &State, fleet_state: &FleetState, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
+        match self.look_up_after(state, fleet_state, release, now, u64::MAX)? {
             Lookup::Found(progress) => Some(*progress),
-            Lookup::Scanning | Lookup::Untracked => explain::explain(state, health, release, now),
+            Lookup::Scanning | Lookup::Untracked => explain::explain(state, fleet_state, release, now),
         }
     }
 
     /// The progress of a rollout from its counters; `None` if there is no such release. Scans one slice if they are incomplete.
     #[must_use]
-    pub fn look_up(&mut self, state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Lookup> {
-        match self.look_up_after(state, health, release, now, 0)? {
-            Lookup::Scanning => self.look_up_after(state, health, release, now, self.slice_rows()),
+    pub fn look_up(&mut self, state: &State, fleet_state: &FleetState, release: &ReleaseId, now: Timestamp) -> Option<Lookup> {
+        match self.look_up_after(state, fleet_state, release, now, 0)? {
+            Lookup::Scanning => self.look_up_after(state, fleet_state, release, now, self.slice_rows()),
             lookup @ (Lookup::Found(_) | Lookup::Untracked) => Some(lookup),
         }
     }
@@ -142,11 +142,11 @@ impl Controller {
     pub fn counters(
         &mut self,
         state: &State,
-        health: &Health,
+        fleet_state: &FleetState,
         releases: &[ReleaseId],
         now: Timestamp,
     ) -> BTreeMap<ReleaseId, Counters> {
-        let (reports, _) = self.update(state, health, now, self.scan_rows_max.map_or(u64::MAX, |_| 0));
+        let (reports, _) = self.update(state, fleet_state, now, self.scan_rows_max.map_or(u64::MAX, |_| 0));
         let (catalog, round) = (state.catalog(), Round::new(state, &reports));
         let views = releases.iter().filter_map(|id| Some(RolloutView::of(catalog, catalog.releases().get(id)?)));
         views
@@ -179,12 +179,12 @@ impl Controller {
     fn look_up_after(
         &mut self,
         state: &State,
-        health: &Health,
+        fleet_state: &FleetState,
         release: &ReleaseId,
         now: Timestamp,
         scan_rows_max: u64,
     ) -> Option<Lookup> {
-        let (reports, _) = self.update(state, health, now, scan_rows_max);
+        let (reports, _) = self.update(state, fleet_state, now, scan_rows_max);
         Some(match reports.ledgers.coverage(&state.catalog().releases().get(release)?.body) {
             Some(Coverage::All) => Lookup::Found(Box::new(explain::progress(state, &reports, release)?)),
             Some(Coverage::Failures(_) | Coverage::Part) => Lookup::Scanning,
@@ -195,16 +195,16 @@ impl Controller {
     fn update<'a>(
         &'a mut self,
         state: &'a State,
-        health: &'a Health,
+        fleet_state: &'a FleetState,
         now: Timestamp,
         scan_rows_max: u64,
     ) -> (DeviceReports<'a>, &'a mut Idle) {
         let catalog = state.catalog();
         let under_way = catalog.releases().values().filter(|stored| continuous::is_monitored(catalog, &stored.body));
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(needs_ledger);
-        let stale = self.ledgers.update(catalog, health, rollouts, self.outage, now, scan_rows_max);
+        let stale = self.ledgers.update(catalog, fleet_state, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
-        (DeviceReports { catalog, health, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
+        (DeviceReports { catalog, fleet_state, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
     }
 }
 

@@ -7,18 +7,18 @@ use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::adaptive::{Habits, Offer, Standing, Timing, WeakProof};
 use crate::contact::Contact;
-use crate::event::Ending;
-use crate::fleet::Loaded;
-use crate::health::tables::Phase;
-use crate::health::tally::{Group, State, Tally};
-use crate::health::trial::Trial;
-use crate::health::{Health, Seen};
-use crate::join::join;
-use crate::known_devices::value_of;
 use crate::ledgers::Ledgers;
 use crate::limits::TALLY_EXACT_DEVICES_MAX;
 use crate::rollout_view::RolloutView;
 use crate::silence::silent_after;
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::join::join;
+use tidegate_fleet::known::Loaded;
+use tidegate_fleet::known_devices::value_of;
+use tidegate_fleet::tables::Phase;
+use tidegate_fleet::tally::{Group, State, Tally};
+use tidegate_fleet::{FleetState, Seen};
 
 /// Outcomes of one group. Each device counts once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,17 +59,17 @@ pub struct DeviceOutcomes {
 #[must_use]
 pub fn count_outcomes(
     catalog: &Catalog,
-    health: &Health,
+    fleet_state: &FleetState,
     release: &ReleaseId,
     attribute: Option<&str>,
     now: Timestamp,
 ) -> Option<DeviceOutcomes> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let mut table = Table { held: view.rollout().held().map(|_| &view), ..Table::of(catalog, health, &view, now)? };
-    if attribute.is_none() && health.usage(&table.product.id).devices > TALLY_EXACT_DEVICES_MAX {
+    let mut table = Table { held: view.rollout().held().map(|_| &view), ..Table::of(catalog, fleet_state, &view, now)? };
+    if attribute.is_none() && fleet_state.usage(&table.product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();
     } else {
-        table.weak_proof = table.held.and(table.timing).and_then(|_| weak_proof(catalog, health, release, now));
+        table.weak_proof = table.held.and(table.timing).and_then(|_| weak_proof(catalog, fleet_state, release, now));
         table.add_devices(attribute);
     }
     table.add_evicted();
@@ -80,33 +80,33 @@ pub fn count_outcomes(
         before,
         ..counted
     });
-    Some(DeviceOutcomes { counts: named.collect(), codes: health.all_codes(release) })
+    Some(DeviceOutcomes { counts: named.collect(), codes: fleet_state.all_codes(release) })
 }
 
 /// Like [`count_outcomes`], but always from counters, which notice silence later. The groups are not named.
 pub(crate) fn estimate_outcomes(
     catalog: &Catalog,
-    health: &Health,
+    fleet_state: &FleetState,
     release: &ReleaseId,
     now: Timestamp,
 ) -> Option<Vec<OutcomeCounts>> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let mut table = Table::of(catalog, health, &view, now)?;
+    let mut table = Table::of(catalog, fleet_state, &view, now)?;
     table.add_counters();
     Some(table.counts.into_values().collect())
 }
 
 /// What the rollout's gate makes of devices that only time has proven. Reads all devices.
-fn weak_proof(catalog: &Catalog, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<WeakProof> {
+fn weak_proof(catalog: &Catalog, fleet_state: &FleetState, release: &ReleaseId, now: Timestamp) -> Option<WeakProof> {
     let stored = catalog.releases().get(release)?;
-    let ledgers = Ledgers::of_one(catalog, health, RolloutView::of(catalog, stored), now);
+    let ledgers = Ledgers::of_one(catalog, fleet_state, RolloutView::of(catalog, stored), now);
     Some(ledgers.get(&stored.body)?.summary().weak_proof)
 }
 
 /// The counts of one query, by stage, value and previous release.
 struct Table<'a> {
     catalog: &'a Catalog,
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     product: &'a Product,
     release: &'a ReleaseId,
     timing: Option<Timing>,
@@ -118,48 +118,54 @@ struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    fn of(catalog: &'a Catalog, health: &'a Health, view: &RolloutView<'a>, now: Timestamp) -> Option<Self> {
+    fn of(catalog: &'a Catalog, fleet_state: &'a FleetState, view: &RolloutView<'a>, now: Timestamp) -> Option<Self> {
         let (release, product) = (&view.release().id, &catalog.products().get(&view.release().product)?.body);
-        let timing = Timing::of(catalog, view, health, || Habits::of(catalog, health, product).learned_by(release));
-        Some(Self { catalog, health, product, release, timing, held: None, weak_proof: None, now, counts: BTreeMap::new() })
+        let timing = Timing::of(catalog, view, fleet_state, || Habits::of(catalog, fleet_state, product).learned_by(release));
+        Some(Self { catalog, fleet_state, product, release, timing, held: None, weak_proof: None, now, counts: BTreeMap::new() })
     }
 
     fn add_counters(&mut self) {
-        let (health, trials) = (self.health, self.health.trials(self.release));
-        let tallies = trials.map(|trials| &trials.tally).into_iter().chain(health.offers(&self.product.id, self.release));
+        let (fleet_state, attempts) = (self.fleet_state, self.fleet_state.attempts_at(self.release));
+        let tallies =
+            attempts.map(|attempts| &attempts.tally).into_iter().chain(fleet_state.offers(&self.product.id, self.release));
         for (Group { first_in, before, state }, devices) in tallies.flat_map(Tally::iter) {
             let column = match *state {
                 State::Ended(ending) => Column::Ended(ending),
                 State::Open { phase, since, seen_at } => {
-                    self.column(Some(&Trial::like(phase, since)), None, Contact::default(), Some(seen_at))
+                    self.column(Some(&Attempt::like(phase, since)), None, Contact::default(), Some(seen_at))
                 }
             };
             self.add((*first_in, String::new(), before.clone()), column, devices);
         }
-        for key in trials.into_iter().flat_map(|trials| &trials.crashing) {
-            self.add_device(key, health.device(&self.product.id, key).as_deref(), health.trial(self.release, key).as_deref(), "");
+        for key in attempts.into_iter().flat_map(|attempts| &attempts.crashing) {
+            self.add_device(
+                key,
+                fleet_state.device(&self.product.id, key).as_deref(),
+                fleet_state.attempt(self.release, key).as_deref(),
+                "",
+            );
         }
     }
 
     fn add_devices(&mut self, attribute: Option<&str>) {
-        let Self { catalog, health, product, release, .. } = *self;
+        let Self { catalog, fleet_state, product, release, .. } = *self;
         let membership = Membership::of(catalog, product);
-        let mut count = |device: &Loaded<'_>, trial: Option<&Trial>| {
+        let mut count = |device: &Loaded<'_>, attempt: Option<&Attempt>| {
             let known = device.known();
             self.add_device(
                 known.key,
                 known.seen,
-                trial,
-                value_of(&membership, &known, ran_before(known.seen, trial), attribute),
+                attempt,
+                value_of(&membership, &known, ran_before(known.seen, attempt), attribute),
             );
         };
         let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.is_offer_open;
         // Both are in key order. Older builds stored attempts without a device once they had reached their limit of devices.
-        let devices = Loaded::scan(catalog, health, &product.id, None);
-        for pair in join(devices, health.attempts(release), |device, (key, _)| device.key.cmp(key)) {
+        let devices = Loaded::scan(catalog, fleet_state, &product.id, None);
+        for pair in join(devices, fleet_state.attempts(release), |device, (key, _)| device.key.cmp(key)) {
             match pair {
-                (device, Some((key, trial))) => {
-                    count(&device.unwrap_or_else(|| Loaded::find(catalog, health, &product.id, &key)), Some(&trial));
+                (device, Some((key, attempt))) => {
+                    count(&device.unwrap_or_else(|| Loaded::find(catalog, fleet_state, &product.id, &key)), Some(&attempt));
                 }
                 (Some(device), None) if device.known().seen.is_some_and(is_offered) => count(&device, None),
                 (_, None) => {}
@@ -169,7 +175,9 @@ impl<'a> Table<'a> {
 
     /// Of expired attempts and forgotten devices only the totals remain. Those without an outcome count as installing.
     fn add_evicted(&mut self) {
-        for (stage, totals) in self.health.trials(self.release).into_iter().flat_map(|trials| trials.forgotten.iter()) {
+        for (stage, totals) in
+            self.fleet_state.attempts_at(self.release).into_iter().flat_map(|attempts| attempts.forgotten.iter())
+        {
             let counts = self.counts.entry((stage, String::new(), None)).or_default();
             counts.succeeded += totals.succeeded;
             counts.failed += totals.failed.saturating_sub(totals.rolled_back);
@@ -178,15 +186,17 @@ impl<'a> Table<'a> {
         }
     }
 
-    fn add_device(&mut self, key: &DeviceKey, seen: Option<&Seen>, trial: Option<&Trial>, value: &str) {
-        let before = ran_before(seen, trial).cloned();
+    fn add_device(&mut self, key: &DeviceKey, seen: Option<&Seen>, attempt: Option<&Attempt>, value: &str) {
+        let before = ran_before(seen, attempt).cloned();
         let offered_at = seen.and_then(|seen| seen.offer_of(self.release));
-        let is_lost = || self.held.zip(seen).is_some_and(|(view, seen)| self.health.is_lost(view, key, seen, self.now));
-        let column = match self.column(trial, offered_at, Contact::of(seen, self.release), seen.map(|seen| seen.at)) {
+        let is_lost = || {
+            self.held.zip(seen).is_some_and(|(view, seen)| crate::contact::is_lost(self.fleet_state, view, key, seen, self.now))
+        };
+        let column = match self.column(attempt, offered_at, Contact::of(seen, self.release), seen.map(|seen| seen.at)) {
             Column::Ended(Ending::Succeeded) if is_lost() => Column::Silent,
             column => column,
         };
-        self.add((trial.and_then(|trial| trial.first_in), value.to_owned(), before), column, 1);
+        self.add((attempt.and_then(|attempt| attempt.first_in), value.to_owned(), before), column, 1);
     }
 
     fn add(&mut self, row: (Option<u32>, String, Option<ReleaseId>), column: Column, devices: u64) {
@@ -205,17 +215,17 @@ impl<'a> Table<'a> {
     /// An adaptive gate takes precedence where it sees a failure that no outcome shows.
     fn column(
         &self,
-        trial: Option<&Trial>,
+        attempt: Option<&Attempt>,
         offered_at: Option<Timestamp>,
         contact: Contact,
         seen_at: Option<Timestamp>,
     ) -> Column {
         let standing =
-            self.timing.map(|timing| timing.standing(trial, Offer { at: offered_at, has_slot: false }, contact, self.now));
+            self.timing.map(|timing| timing.standing(attempt, Offer { at: offered_at, has_slot: false }, contact, self.now));
         let standing = standing.map(|standing| self.weak_proof.unwrap_or_default().apply(standing));
         let has_gate_failed = || self.catalog.releases().get(self.release).is_some_and(|it| it.body.rollout.gate_failed);
         let is_silent = seen_at.is_some_and(|at| at.plus(silent_after(self.product)) <= self.now);
-        match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
+        match attempt.and_then(|attempt| attempt.outcomes.last()).map(|outcome| outcome.ending) {
             Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => Column::Ended(Ending::Failed),
             // As status counts it.
             Some(Ending::Succeeded) if matches!(standing, Some(Standing::Crashed { .. })) && has_gate_failed() => {
@@ -226,7 +236,7 @@ impl<'a> Table<'a> {
             // Counters know no checks, so they cannot tell that a device is missing.
             None if standing == Some(Standing::Missing) && contact.last_at.is_some() => Column::Silent,
             None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => Column::Silent,
-            None => Column::Open(trial.map_or(Phase::Offered, Trial::phase)),
+            None => Column::Open(attempt.map_or(Phase::Offered, Attempt::phase)),
         }
     }
 }
@@ -239,6 +249,6 @@ enum Column {
 }
 
 /// The release from which a device updates, or would.
-fn ran_before<'a>(seen: Option<&'a Seen>, trial: Option<&'a Trial>) -> Option<&'a ReleaseId> {
-    trial.map_or_else(|| seen?.runs.as_ref(), |trial| trial.before.as_ref())
+fn ran_before<'a>(seen: Option<&'a Seen>, attempt: Option<&'a Attempt>) -> Option<&'a ReleaseId> {
+    attempt.map_or_else(|| seen?.runs.as_ref(), |attempt| attempt.before.as_ref())
 }

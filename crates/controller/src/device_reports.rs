@@ -5,10 +5,8 @@ use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction
 
 use crate::adaptive::{self, Census, Offer, Slots, Standing};
 use crate::contact::Contact;
-use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
 use crate::grace::Grace;
-use crate::health::{Health, Seen};
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
 use crate::limits::{FAILED_NAMES_MAX, LOST_AFTER_DEADLINES, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
@@ -16,11 +14,13 @@ use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::{roster, update_slots};
+use tidegate_fleet::known::Loaded;
+use tidegate_fleet::{FleetState, Seen};
 
 /// The evidence of a cluster. `ledgers` must be up to date with the other fields.
 pub(crate) struct DeviceReports<'a> {
     pub(crate) catalog: &'a Catalog,
-    pub(crate) health: &'a Health,
+    pub(crate) fleet_state: &'a FleetState,
     pub(crate) ledgers: &'a Ledgers,
     pub(crate) queries: &'a Queries,
     pub(crate) now: Timestamp,
@@ -33,7 +33,7 @@ impl DeviceReports<'_> {
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         if let Some(slots) = self.slots(rollout) {
             let is_stuck = summary.population.admitted.failed > 0
-                && update_slots::is_stuck(self.catalog, self.health, rollout.release(), self.now);
+                && update_slots::is_stuck(self.catalog, self.fleet_state, rollout.release(), self.now);
             slots.assess(None, &summary.population, is_stuck, &mut counted.stage);
             for (domain, population) in &summary.cell_populations {
                 slots.assess(Some(domain), population, is_stuck, counted.cells.entry(domain.clone()).or_default());
@@ -44,7 +44,7 @@ impl DeviceReports<'_> {
 
     /// `None` unless the current stage has an adaptive gate.
     pub(crate) fn slots<'a>(&'a self, rollout: &'a RolloutView<'a>) -> Option<Slots<'a>> {
-        Slots::of(self.catalog, self.health, rollout, self.ledgers, self.now)
+        Slots::of(self.catalog, self.fleet_state, rollout, self.ledgers, self.now)
     }
 
     /// The counts so far, from an incomplete ledger. Of the tests that depend on the devices that it lacks, only those fail that these
@@ -74,7 +74,7 @@ impl DeviceReports<'_> {
     fn unassessed(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> StageCounts {
         let mut counted = ledger.summary().counts.clone();
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
-        counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
+        counted.stage.is_worse = self.fleet_state.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
         counted.stage.query = self.queries.state(rollout, self.now);
         counted.stage.lacks_metric = ledger.summary().unreported_metric.is_some() && !self.queries.are_assumed_to_hold;
         ledger.ages.count(rollout, self.now, ledger.summary().counted_crashes, &mut counted);
@@ -100,7 +100,8 @@ impl DeviceReports<'_> {
         let ledger = self.ledgers.get(rollout.release())?;
         let slots = self.slots(rollout);
         let has_failures = ledger.summary().population.admitted.failed > 0;
-        let down_at = has_failures.then(|| update_slots::next_down_at(self.catalog, self.health, rollout.release(), self.now));
+        let down_at =
+            has_failures.then(|| update_slots::next_down_at(self.catalog, self.fleet_state, rollout.release(), self.now));
         slots.iter().flat_map(Slots::edges).chain(down_at.flatten()).filter(|at| *at > self.now).chain(ledger.next_at()).min()
     }
 
@@ -156,11 +157,11 @@ impl DeviceReports<'_> {
     ) -> Vec<DeviceKey> {
         let Some(timing) = ledger.rules().timing else { return Vec::new() };
         let (release, roster) = (rollout.release(), &rollout.rollout().admitted);
-        let attempted = self.health.attempts(&release.id).map(|(key, _)| key).filter(|key| !roster.contains(key));
+        let attempted = self.fleet_state.attempts(&release.id).map(|(key, _)| key).filter(|key| !roster.contains(key));
         let is_example = |key: &DeviceKey| {
-            let (seen, trial) = (self.health.device(&release.product, key), self.health.trial(&release.id, key));
+            let (seen, attempt) = (self.fleet_state.device(&release.product, key), self.fleet_state.attempt(&release.id, key));
             let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };
-            let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
+            let standing = timing.standing(attempt.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
             matches(key, seen.as_deref(), ledger.summary().weak_proof.apply(standing))
         };
         roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_example).take(limit).collect()
@@ -170,7 +171,7 @@ impl DeviceReports<'_> {
         let (release, product) = (&rollout.release().id, &rollout.release().product);
         let is_repeated = rollout.rollout().acknowledged_at.is_some();
         // An acknowledged device that has not retried yet would cause the next pause.
-        let has_failed = |key: &DeviceKey| self.health.trial(release, key).is_some_and(|trial| trial.has_failed());
+        let has_failed = |key: &DeviceKey| self.fleet_state.attempt(release, key).is_some_and(|attempt| attempt.has_failed());
         let limit = if is_repeated { FAILED_NAMES_MAX } else { MISSING_NAMES_MAX };
         let found = self.examples(rollout, ledger, limit, |key, _, standing| match standing {
             Standing::Failed | Standing::RolledBack => true,
@@ -208,9 +209,11 @@ impl DeviceReports<'_> {
         let (release, loses_proven) = (rollout.release(), ledger.summary().contact.loses_proven);
         let found = self.examples(rollout, ledger, MISSING_NAMES_MAX, |key, seen, standing| {
             matches!(standing, Standing::Missing | Standing::Silent)
-                || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, seen, self.now))
+                || loses_proven
+                    && seen.is_some_and(|seen| crate::contact::is_lost(self.fleet_state, rollout, key, seen, self.now))
         });
-        let has_succeeded = |key| self.health.trial(&release.id, key).is_some_and(|trial| trial.healthy_since().is_some());
+        let has_succeeded =
+            |key| self.fleet_state.attempt(&release.id, key).is_some_and(|attempt| attempt.healthy_since().is_some());
         let after = if found.iter().all(has_succeeded) { "; they went missing after they had reported success" } else { "" };
         let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");
         (!found.is_empty()).then(|| format!("missing or silent devices include {names}{after}"))
@@ -222,9 +225,10 @@ impl DeviceReports<'_> {
             return;
         }
         let release = rollout.release();
-        for (_, reported) in self.health.new_codes(&release.id).filter(|(_, code)| !code.is_acknowledged(rules.baseline())) {
+        for (_, reported) in self.fleet_state.new_codes(&release.id).filter(|(_, code)| !code.is_acknowledged(rules.baseline())) {
             let reporters = reported.reporters_in(release.rollout.stage_index);
-            let reporters: Vec<_> = reporters.map(|key| Loaded::find(self.catalog, self.health, &release.product, key)).collect();
+            let reporters: Vec<_> =
+                reporters.map(|key| Loaded::find(self.catalog, self.fleet_state, &release.product, key)).collect();
             let reporters = reporters.iter().map(Loaded::known);
             counted.record_problem(reporters.filter(|known| !rules.is_isolated(known)).map(|known| rules.cell_of(&known)));
         }

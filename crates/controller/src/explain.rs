@@ -9,8 +9,6 @@ use crate::device_reports::DeviceReports;
 use crate::due::{Round, needs_counts};
 use crate::gate::{self, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
-use crate::health::totals::add_totals;
-use crate::health::{CrashStats, Health};
 use crate::ledger::{Ledger, Summary};
 use crate::ledgers::Ledgers;
 use crate::metrics::MetricVerdict;
@@ -19,6 +17,8 @@ use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
 use crate::status::{Cause, Counters, Status, Statuses};
 use crate::{isolation, judge, quota};
+use tidegate_fleet::totals::add_totals;
+use tidegate_fleet::{CrashStats, FleetState};
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -77,21 +77,21 @@ pub struct CellProgress {
 
 /// The progress of a rollout at `now`; `None` if there is no such release. Reads all devices of its product.
 #[must_use]
-pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
+pub fn explain(state: &State, fleet_state: &FleetState, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let ledgers = Ledgers::of_one(catalog, health, view, now);
-    progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, queries: &Queries::default(), now }, release)
+    let ledgers = Ledgers::of_one(catalog, fleet_state, view, now);
+    progress(state, &DeviceReports { catalog, fleet_state, ledgers: &ledgers, queries: &Queries::default(), now }, release)
 }
 
 /// Like [`explain`], from a ledger that is complete and up to date.
 pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &ReleaseId) -> Option<Progress> {
-    let DeviceReports { catalog, health, now, .. } = *reports;
+    let DeviceReports { catalog, fleet_state, now, .. } = *reports;
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let round = Round::new(state, reports);
     let counted = counted(&round, &view);
     let targets = judge::targets(&view);
-    let has_evicted = evicted(health, &view) > 0;
+    let has_evicted = evicted(fleet_state, &view) > 0;
     let grace = reports.grace(&view);
     let verdict_of = |domain: Option<&str>| {
         let target = targets.iter().find(|target| target.domain == domain).filter(|_| !has_evicted)?;
@@ -111,12 +111,12 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         known: counted.stage.known,
         cells,
         admitted: tidegate_model::roster::size(view.rollout()) as usize,
-        new_codes: health.new_codes(release).map(|(code, reported)| (code.to_owned(), reported.count)).collect(),
+        new_codes: fleet_state.new_codes(release).map(|(code, reported)| (code.to_owned(), reported.count)).collect(),
         next_at,
         waits: Vec::new(),
         held: counters.held,
         stages: stages(reports, &view),
-        crash_stats: health.crash_stats(view.release(), now),
+        crash_stats: fleet_state.crash_stats(view.release(), now),
     };
     progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
     let misses_devices = |ledger: &Ledger| ledger.rules().is_completed() && ledger.summary().population.admitted.missing > 0;
@@ -137,9 +137,9 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
             view.release().product
         )
     }));
-    progress.waits.extend(failures_outside_stages(health, &view));
+    progress.waits.extend(failures_outside_stages(fleet_state, &view));
     progress.waits.extend(reports.ledgers.get(view.release()).and_then(|ledger| crate::roster::shortfall(&view, ledger)));
-    progress.waits.extend(crate::update_slots::describe(catalog, health, reports.ledgers, view.release(), now));
+    progress.waits.extend(crate::update_slots::describe(catalog, fleet_state, reports.ledgers, view.release(), now));
     progress.waits.extend(
         isolation::held(catalog, release)
             .into_iter()
@@ -149,8 +149,8 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
 }
 
 /// Only an adaptive gate counts the attempts that began when no stage was open.
-fn failures_outside_stages(health: &Health, view: &RolloutView<'_>) -> Option<String> {
-    let counts = *health.outcomes(&view.release().id).get(&None)?;
+fn failures_outside_stages(fleet_state: &FleetState, view: &RolloutView<'_>) -> Option<String> {
+    let counts = *fleet_state.outcomes(&view.release().id).get(&None)?;
     (counts.failed > 0 && !view.stage().is_some_and(Stage::is_adaptive)).then(|| {
         format!(
             "outside its stages: {} succeeded, {} failed ({} rolled back)",
@@ -169,8 +169,8 @@ pub(crate) fn counted(round: &Round<'_>, view: &RolloutView<'_>) -> StageCounts 
         counted.stage.set_outcomes(evidence.of(None));
         let cells = view.rollout().cells.keys();
         cells.for_each(|domain| counted.cells.entry(domain.clone()).or_default().set_outcomes(evidence.of(Some(domain))));
-    } else if needs_counts(view) && evicted(reports.health, view) > 0 {
-        counted.stage.set_outcomes(from_totals(reports.health, view, counted.stage.outcomes().silent));
+    } else if needs_counts(view) && evicted(reports.fleet_state, view) > 0 {
+        counted.stage.set_outcomes(from_totals(reports.fleet_state, view, counted.stage.outcomes().silent));
         // Cells have no totals.
         counted.cells.values_mut().for_each(|cell| cell.set_outcomes(Counts::default()));
     }
@@ -178,18 +178,18 @@ pub(crate) fn counted(round: &Round<'_>, view: &RolloutView<'_>) -> StageCounts 
 }
 
 /// The number of attempts at a finished release of which only the totals remain. The ledger takes their devices for untried.
-fn evicted(health: &Health, view: &RolloutView<'_>) -> u64 {
+fn evicted(fleet_state: &FleetState, view: &RolloutView<'_>) -> u64 {
     let is_finished = matches!(view.rollout().state, RolloutState::Completed | RolloutState::RolledBack);
-    let trials = health.trials(&view.release().id).filter(|_| is_finished);
-    trials.map_or(0, |trials| trials.forgotten.iter().map(|(_, totals)| totals.attempted).sum())
+    let attempts = fleet_state.attempts_at(&view.release().id).filter(|_| is_finished);
+    attempts.map_or(0, |attempts| attempts.forgotten.iter().map(|(_, totals)| totals.attempted).sum())
 }
 
 /// The counts of the current stage from the stored totals. `untried` devices of the stage have no stored attempt.
-fn from_totals(health: &Health, view: &RolloutView<'_>, untried: u64) -> Counts {
+fn from_totals(fleet_state: &FleetState, view: &RolloutView<'_>, untried: u64) -> Counts {
     // An adaptive gate counts the devices of all stages.
     let is_adaptive = view.stage().is_some_and(Stage::is_adaptive);
-    let mut counts = Counts { silent: untried.saturating_sub(evicted(health, view)), ..Counts::default() };
-    for (stage, totals) in health.outcomes(&view.release().id) {
+    let mut counts = Counts { silent: untried.saturating_sub(evicted(fleet_state, view)), ..Counts::default() };
+    for (stage, totals) in fleet_state.outcomes(&view.release().id) {
         if stage.is_some_and(|stage| is_adaptive || stage == view.rollout().stage_index) {
             add_totals(&mut counts, &totals);
         }
@@ -214,8 +214,8 @@ fn cells(
 
 fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgress> {
     // An adaptive gate also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
-    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| trials.rows.attempts > 0)
-        && evicted(reports.health, view) == 0;
+    let has_attempts = reports.fleet_state.attempts_at(&view.release().id).is_none_or(|attempts| attempts.rows.attempts > 0)
+        && evicted(reports.fleet_state, view) == 0;
     let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
     let outcomes = match ledger {
         Some(ledger) => {
@@ -223,7 +223,7 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
             let by_stage = if view.rollout().gate_failed { &summary.by_stage_with_strikes } else { &summary.by_stage };
             by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect()
         }
-        None => reports.health.outcomes(&view.release().id),
+        None => reports.fleet_state.outcomes(&view.release().id),
     };
     // A device that has crashed, or has no outcome, may yet fail.
     let has_trouble = |summary: &Summary| {
@@ -243,7 +243,7 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
 }
 
 /// Why a gate paused the rollout. Lists the new problems that are not acknowledged.
-fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> String {
+fn pause_cause(fleet_state: &FleetState, view: &RolloutView<'_>, counts: &GateCounts) -> String {
     let (rollout, id) = (view.rollout(), &view.release().id);
     match ReasonCode::of(view.release()) {
         Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing".to_owned(),
@@ -254,8 +254,8 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
             "a metric of its devices is beyond its limit (to accept that, first raise `metrics` in its policy)".to_owned()
         }
         Some(ReasonCode::NewProblem) => {
-            let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
-            let codes = health.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));
+            let baseline = rollout.acknowledged_at.map(|at| fleet_state.baseline(id, at));
+            let codes = fleet_state.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));
             let codes = codes.filter(|(_, reports)| reports.reporters_in(rollout.stage_index).next().is_some());
             let codes = codes.map(|(code, _)| code).collect::<Vec<_>>().join(", ");
             format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
@@ -288,7 +288,7 @@ fn waits(
             Some("a draft: it waits to be published".to_owned())
         }
         Cause::GateFailed => {
-            let cause = pause_cause(round.reports.health, view, counts) + &status.in_slice();
+            let cause = pause_cause(round.reports.fleet_state, view, counts) + &status.in_slice();
             let back = if status.no_rollback().is_some() { "rollout withdraw" } else { "rollback" };
             let blames_devices =
                 !matches!(ReasonCode::of(view.release()), Some(ReasonCode::QueryFailed | ReasonCode::MetricFailed));

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{Evidence, Outcomes};
 
 use crate::adaptive::Assessment;
-use crate::event::Ending;
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
+use tidegate_fleet::Ending;
 
 /// Outcome counts.
 pub type Counts = Outcomes;

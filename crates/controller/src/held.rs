@@ -11,15 +11,16 @@ use crate::adaptive::control::Share;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
-use crate::health::facts::VERSION_ATTRIBUTE;
 use crate::held_mark::OUTAGE;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
-use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, SIGHTING_LAG, WINDOWED_SLICE};
+use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, WINDOWED_SLICE};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
+use tidegate_fleet::facts::VERSION_ATTRIBUTE;
+use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// Why a rollout is held.
 pub(crate) struct Finding {

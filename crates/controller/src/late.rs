@@ -8,13 +8,13 @@ use tidegate_model::{
 use crate::ages;
 use crate::failure::Failure;
 use crate::gate_counts::{StageCounts, Tally};
-use crate::health::Health;
-use crate::health::index::min_key;
 use crate::limits::{FALSE_ALARMS, LATE_FALSE_ALARMS};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::index::min_key;
 
 /// The stages that have passed and had a test.
 pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32, SequentialTest)> + 'a {
@@ -25,16 +25,17 @@ pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32,
 }
 
 /// Whether a completed release that is still offered would fail the test of its last gate, although that no longer runs.
-pub(crate) fn fails_unmonitored(catalog: &Catalog, health: &Health, release: &Release) -> bool {
+pub(crate) fn fails_unmonitored(catalog: &Catalog, fleet_state: &FleetState, release: &Release) -> bool {
     let rollout = &release.rollout;
     if rollout.state != RolloutState::Completed || release.disabled || continuous::is_replaced(catalog, release) {
         return false;
     }
     let stages = catalog.policies().get(&release.id).into_iter().flat_map(|policy| &policy.body.stages);
     let Some(test) = stages.rev().find_map(|stage| stage.gate.as_ref()?.sequential_test) else { return false };
-    let total = health.total_outcomes(&release.id);
+    let total = fleet_state.total_outcomes(&release.id);
     let since = rollout.stage_settled_at.max(rollout.stage_opened_at).max(rollout.acknowledged_at);
-    let mut failures = health.failed_trials.range((release.id.clone(), min_key())..).take_while(|((of, _), _)| *of == release.id);
+    let mut failures =
+        fleet_state.failed_attempts.range((release.id.clone(), min_key())..).take_while(|((of, _), _)| *of == release.id);
     Weights::of(test).stop(total.failed, total.succeeded + total.running, FALSE_ALARMS)
         && !continuous::is_monitored(catalog, release)
         && failures.any(|(_, (_, at))| Some(*at) > since)

@@ -18,18 +18,18 @@ use crate::adaptive::Overtaken;
 use crate::diff::{changed_keys, changed_members};
 use crate::fleet::Fleet;
 use crate::grace::{Grace, Outage};
-use crate::health::Health;
-use crate::health::tables::{Changes, TableId};
 use crate::ledger::{Change, Ledger, Rules};
 use crate::restrictions::Restrictions;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::tables::{Changes, TableId};
 
 /// The ledgers, and the inputs that they reflect.
 #[derive(Clone, Default)]
 pub(crate) struct Ledgers {
     catalog: Catalog,
-    health: Health,
+    fleet_state: FleetState,
     pub(crate) restrictions: Restrictions,
     pub(crate) outage: Option<Outage>,
     by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
@@ -60,9 +60,9 @@ pub(crate) struct Unread {
 
 impl Ledgers {
     /// The complete ledger of one rollout. Reads all devices of its product.
-    pub(crate) fn of_one(catalog: &Catalog, health: &Health, view: RolloutView<'_>, now: Timestamp) -> Self {
+    pub(crate) fn of_one(catalog: &Catalog, fleet_state: &FleetState, view: RolloutView<'_>, now: Timestamp) -> Self {
         let mut ledgers = Self::default();
-        ledgers.update(catalog, health, std::iter::once(view), None, now, u64::MAX);
+        ledgers.update(catalog, fleet_state, std::iter::once(view), None, now, u64::MAX);
         ledgers
     }
 
@@ -85,18 +85,18 @@ impl Ledgers {
 
     /// `None` if the release has no ledger.
     pub(crate) fn coverage(&self, release: &Release) -> Option<Coverage> {
-        let (tracked, health) = (self.tracked(release)?, &self.health);
+        let (tracked, fleet_state) = (self.tracked(release)?, &self.fleet_state);
         if tracked.is_complete() {
             return Some(Coverage::All);
         }
         if tracked.failures != Cursor::End {
             return Some(Coverage::Part);
         }
-        let offers = health.offers(&release.product, &release.id).into_iter().flat_map(|offers| offers.iter());
-        let running = health.current_versions(&release.product).filter(|(runs, _)| *runs == Some(&release.id));
+        let offers = fleet_state.offers(&release.product, &release.id).into_iter().flat_map(|offers| offers.iter());
+        let running = fleet_state.current_versions(&release.product).filter(|(runs, _)| *runs == Some(&release.id));
         let exposed: u64 = offers.map(|(_, devices)| devices).chain(running.map(|(_, devices)| devices)).sum();
-        let attempts = health.trials(&release.id).map_or(0, |trials| trials.rows.attempts);
-        let without_attempt = health.usage(&release.product).devices.saturating_sub(attempts);
+        let attempts = fleet_state.attempts_at(&release.id).map_or(0, |attempts| attempts.rows.attempts);
+        let without_attempt = fleet_state.usage(&release.product).devices.saturating_sub(attempts);
         let offers = exposed.saturating_sub(tracked.exposed).min(without_attempt);
         Some(Coverage::Failures(Unread { attempts: attempts.saturating_sub(tracked.attempted), offers }))
     }
@@ -115,7 +115,7 @@ impl Ledgers {
     pub(crate) fn update<'a>(
         &mut self,
         catalog: &Catalog,
-        health: &Health,
+        fleet_state: &FleetState,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
         outage: Option<Outage>,
         now: Timestamp,
@@ -133,28 +133,30 @@ impl Ledgers {
         let mut stale = if concerns_all { Stale::All } else { Stale::between(&previous.catalog, catalog) };
         let records = previous.catalog.records().changed_in(catalog.records());
         let records: Vec<_> = records.iter().chain(previous.restrictions.changed_devices(&restrictions)).collect();
-        let redefined = redefined_products(&previous.catalog, catalog, &previous.health);
-        let changes = health.changes_since(&previous.health);
+        let redefined = redefined_products(&previous.catalog, catalog, &previous.fleet_state);
+        let changes = fleet_state.changes_since(&previous.fleet_state);
         for (product, rollouts) in wanted {
-            let Some(new) = Fleet::of(catalog, health, &restrictions, product) else { continue };
-            let old = Fleet::of(&previous.catalog, &previous.health, &previous.restrictions, product)
+            let Some(new) = Fleet::of(catalog, fleet_state, &restrictions, product) else { continue };
+            let old = Fleet::of(&previous.catalog, &previous.fleet_state, &previous.restrictions, product)
                 .filter(|old| old.has_same_cohorts(&new) && !redefined.contains(product))
-                .filter(|old| old.health.device_table(product).is_none_or(|table| Some(table) == health.device_table(product)))
+                .filter(|old| {
+                    old.fleet_state.device_table(product).is_none_or(|table| Some(table) == fleet_state.device_table(product))
+                })
                 .zip(changes.as_ref());
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
-            let check_interval = health.check_interval(product);
+            let check_interval = fleet_state.check_interval(product);
             for view in rollouts {
                 let id = &view.release().id;
                 let timing = before.get(id).and_then(|tracked| tracked.ledger.rules().timing.as_ref());
                 let learned = timing.and_then(|timing| timing.learned);
                 let rules = || Rules::of(&new, &view, learned);
                 let mut later = continuous::successors(catalog, view.release());
-                let is_outdated = timing.is_some_and(|timing| timing.is_outdated(health, id, check_interval));
+                let is_outdated = timing.is_some_and(|timing| timing.is_outdated(fleet_state, id, check_interval));
                 let is_stale = stale.contains(id) || is_outdated || later.any(|later| stale.contains(&later.id));
                 let has_same_rules = |tracked: &Tracked| !is_stale || rules().as_ref() == Some(tracked.ledger.rules());
-                let table = |health: &Health| health.trials(id).map(|trials| trials.table);
-                let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
+                let table = |fleet_state: &FleetState| fleet_state.attempts_at(id).map(|attempts| attempts.table);
+                let has_same_table = table(&previous.fleet_state).is_none_or(|old| Some(old) == table(fleet_state));
                 let as_of = Grace::of(catalog, &view, outage, now).map_or(now, |grace| grace.since.min(now));
                 let mut existing = before.remove(id);
                 if let Some(mut tracked) =
@@ -175,7 +177,7 @@ impl Ledgers {
             kept.append(&mut built);
             self.by_product.insert(product.clone(), kept);
         }
-        (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
+        (self.catalog, self.fleet_state, self.rows_read) = (catalog.clone(), fleet_state.clone(), rows_read);
         (self.outage, self.restrictions) = (outage, restrictions);
         if scan_rows_max > 0 {
             self.scan(Budget(scan_rows_max));
@@ -197,7 +199,7 @@ impl Ledgers {
         let unfinished = self.by_product.iter_mut().filter(|(_, ledgers)| !ledgers.values().all(Tracked::is_complete));
         let unfinished: Vec<_> = unfinished.collect();
         for (takers, (product, ledgers)) in (1..=unfinished.len()).rev().zip(unfinished) {
-            let fleet = Fleet::of(&self.catalog, &self.health, &self.restrictions, product)
+            let fleet = Fleet::of(&self.catalog, &self.fleet_state, &self.restrictions, product)
                 .expect("ledgers exist only for products of their catalog");
             self.rows_read += budget.share(takers, |budget| scan::proceed(ledgers, &fleet, budget));
         }
@@ -226,7 +228,7 @@ fn overtaken<'a>(
 }
 
 /// The products in which a release that devices run has changed in a way that decides what they can update to.
-fn redefined_products<'a>(old: &'a Catalog, new: &'a Catalog, health: &Health) -> BTreeSet<&'a ProductId> {
+fn redefined_products<'a>(old: &'a Catalog, new: &'a Catalog, fleet_state: &FleetState) -> BTreeSet<&'a ProductId> {
     let bundles: BTreeSet<_> = changed_keys(old.bundles(), new.bundles()).collect();
     let of_bundles =
         new.releases().iter().take_while(|_| !bundles.is_empty()).filter(|(_, it)| bundles.contains(&it.body.bundle));
@@ -236,8 +238,9 @@ fn redefined_products<'a>(old: &'a Catalog, new: &'a Catalog, health: &Health) -
     let reverted: Vec<_> = reverted.map(|(id, _)| id).collect();
     changed.extend(reverted);
     changed.retain(|id| Installed::of(old, id) != Installed::of(new, id));
-    let runs_one =
-        |product: &&ProductId| health.current_versions(product).any(|(runs, _)| runs.is_some_and(|runs| changed.contains(runs)));
+    let runs_one = |product: &&ProductId| {
+        fleet_state.current_versions(product).any(|(runs, _)| runs.is_some_and(|runs| changed.contains(runs)))
+    };
     old.products().keys().take_while(|_| !changed.is_empty()).filter(runs_one).collect()
 }
 
@@ -251,12 +254,12 @@ fn apply_changes<'a>(
     stale: &Stale,
 ) -> u64 {
     let changes_of = |table: Option<TableId>| table.and_then(|table| changes.get(&table)).into_iter().flatten().copied();
-    let changed: BTreeSet<&DeviceKey> = changes_of(new.health.device_table(&new.product.id)).chain(records).collect();
+    let changed: BTreeSet<&DeviceKey> = changes_of(new.fleet_state.device_table(&new.product.id)).chain(records).collect();
     let mut affected: BTreeMap<&DeviceKey, Vec<usize>> = changed.iter().map(|key| (*key, Vec::new())).collect();
     let mut by_cohort: BTreeMap<CohortId, Vec<usize>> = BTreeMap::new();
     for (index, (id, tracked)) in ledgers.iter().enumerate() {
         by_cohort.entry(tracked.ledger.rules().cohort.clone()).or_default().push(index);
-        let mut keys: Vec<&DeviceKey> = changes_of(new.health.trials(id).map(|trials| trials.table)).collect();
+        let mut keys: Vec<&DeviceKey> = changes_of(new.fleet_state.attempts_at(id).map(|attempts| attempts.table)).collect();
         if stale.contains(id) {
             let (before, after) = (&old.release(id).rollout, &new.release(id).rollout);
             keys.extend(changed_members(&before.admitted, &after.admitted));
@@ -285,13 +288,13 @@ fn apply_changes<'a>(
         rows += indexes.len() as u64;
         for index in indexes {
             let (id, tracked) = &mut ledgers[index];
-            let after = new.health.trial(id, key);
-            let changed_attempts = new.health.trials(id).and_then(|trials| changes.get(&trials.table));
+            let after = new.fleet_state.attempt(id, key);
+            let changed_attempts = new.fleet_state.attempts_at(id).and_then(|attempts| changes.get(&attempts.table));
             let is_changed = changed_attempts.is_some_and(|keys| keys.contains(key));
-            let before = if is_changed { old.health.trial(id, key) } else { after.clone() };
-            for ((fleet, cohort, device, change), trial) in versions.iter().zip([before, after]) {
-                if tracked.covers(key, trial.as_deref()) {
-                    tracked.apply(fleet, fleet.release(id), device, *cohort, trial.as_deref(), *change);
+            let before = if is_changed { old.fleet_state.attempt(id, key) } else { after.clone() };
+            for ((fleet, cohort, device, change), attempt) in versions.iter().zip([before, after]) {
+                if tracked.covers(key, attempt.as_deref()) {
+                    tracked.apply(fleet, fleet.release(id), device, *cohort, attempt.as_deref(), *change);
                 }
             }
         }

@@ -1,18 +1,17 @@
-//! The rollout controller. From the replicated state and the device evidence ([`Health`]) it computes the commands that fire
+//! The rollout controller. From the replicated state and the fleet state (`tidegate-fleet`) it computes the commands that fire
 //! triggers, advance or fail stages, grow rosters, record freezes and promote releases to following cohorts.
 //!
 //! It is pure: no I/O, clock or randomness. The leader and rollout tests propose what [`Controller::due`] returns until nothing is left. The
 //! state machine rejects stale commands by compare-and-set.
 //!
 //! It must not decide what a device is offered (`tidegate-eligibility`) or what a command does (`tidegate-machine`). Start with
-//! [`Controller`]; [`health`] is the evidence.
+//! [`Controller`].
 
 mod adaptive;
 mod after;
 mod ages;
 mod backoff_holds;
 mod batch;
-mod bucket;
 mod contact;
 mod controller;
 mod device_outcomes;
@@ -20,7 +19,6 @@ mod device_reports;
 mod diff;
 mod domains;
 mod due;
-mod event;
 mod explain;
 mod failure;
 mod fixed_limits;
@@ -29,14 +27,11 @@ mod freeze;
 mod gate;
 mod gate_counts;
 mod grace;
-pub mod health;
 mod held;
 mod held_mark;
 mod hold_origin;
 mod isolation;
-mod join;
 mod judge;
-mod known_devices;
 mod late;
 mod ledger;
 mod ledgers;
@@ -47,13 +42,11 @@ mod proven;
 mod pruning;
 mod queries;
 mod quota;
-mod reported_release;
 mod restrictions;
 mod retention;
 mod rollbacks;
 mod rollout_view;
 mod roster;
-mod rule_attributes;
 pub mod scans;
 mod sequential;
 mod silence;
@@ -61,25 +54,21 @@ mod stale;
 pub mod status;
 mod update_slots;
 
+pub use contact::{awaits_check, is_informative};
 pub use controller::{Controller, Lookup, has_counters, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
-pub use event::{CheckTiming, Ending, Event, EventKind, FailurePhase, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};
 pub use failure::Failure;
 pub use gate::{Verdict, requires_devices};
 pub use gate_counts::Counts;
 pub use grace::{Outage, is_any_rollout_gated};
-pub use health::{Attribution, Checks, CrashStats, Finished, Health, VersionChange};
 pub use held_mark::is_held_for_silence;
 pub use hold_origin::HoldOrigin;
 pub use isolation::held as held_values;
-pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
 pub use metrics::{MetricComparison, MetricVerdict, format_metric};
-pub use missing_files::{FilePresence, missing_file_holds};
+pub use missing_files::{FilePresence, attribute, ingest, missing_file_holds};
 pub use pruning::plan_pruning;
 pub use queries::{DueQuery, Series, has_query};
 pub use quota::{Shedding, quota_percent};
-pub use reported_release::{ReleaseFinder, ReportedRelease};
 pub use retention::{expired_attempts, inactive_devices};
 pub use rollout_view::RolloutView;
-pub use rule_attributes::RuleAttributes;

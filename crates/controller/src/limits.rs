@@ -2,45 +2,8 @@
 
 use tidegate_model::Span;
 
-/// Deduplication window for event ids, in days.
-pub const EVENT_ID_DAYS: u16 = 30;
-/// Keys of changed devices and attempts that are retained: so many for each device, within these bounds. A controller that falls
-/// further behind reads all devices again.
-pub const ROW_CHANGES_PER_DEVICE: usize = 4;
-/// At least this many.
-pub const ROW_CHANGES_MIN: usize = 1 << 15;
-/// At most this many.
-pub const ROW_CHANGES_MAX: usize = 1 << 19;
 /// Rows that the leader scans between two verdicts, shared equally between products: about 80 ms from disk. The rest follows later.
 pub const SCAN_ROWS_MAX: u64 = 16_384;
-/// Attributes, and tags, stored per sighting; the rest is ignored.
-pub const SIGHTED_FACTS_MAX: usize = 64;
-/// A device's timestamp that is further ahead is replaced by the ingestion time.
-pub const CLOCK_AHEAD_MAX: Span = Span::from_days(1);
-/// A device's timestamp that is further behind is replaced by the ingestion time.
-pub const CLOCK_BEHIND_MAX: Span = Span::from_days(30);
-/// Crashes retained per attempt: the first, and the latest ones.
-pub const CRASHES_MAX: usize = 3;
-/// A device's crashes within this time count once in the comparison between releases. Within [`CRASH_HOURS_MAX`], one
-/// device then never reaches the bound.
-pub const CRASH_INTERVAL_MIN: Span = Span::from_days(3);
-/// A failure without a phase whose code contains one of these is a download error, unless the installation had begun.
-pub const DOWNLOAD_ERROR_WORDS: [&str; 8] =
-    ["DOWNLOAD", "NETWORK", "DNS", "CONNECTION", "NO_SPACE", "ENOSPC", "DISK_FULL", "DISK_FAILED"];
-/// The wait before a device whose client has no backoff of its own downloads a third time. It grows fourfold with each further failure.
-pub const DOWNLOAD_RETRY_WAIT: Span = Span::from_secs(60);
-/// The longest such wait.
-pub const DOWNLOAD_RETRY_WAIT_MAX: Span = Span::from_days(1);
-/// Outcomes retained per attempt; the oldest is dropped.
-pub const OUTCOMES_MAX: usize = 16;
-/// Failures retained per device and release. The oldest is dropped, which only affects retry limits above this value.
-pub const FAILURES_MAX: usize = 1_024;
-/// Stored local rollbacks. Further ones get no hold.
-pub const ROLL_BACKS_MAX: usize = 1_000_000;
-/// Failure codes stored per release. Further ones fail no gate, and count as new for the next release.
-pub const CODES_MAX: usize = 256;
-/// Reporting devices stored per code and stage. Only their cells are blamed for a new problem.
-pub const REPORTERS_MAX: usize = 64;
 /// Keys that one entry adds to a roster; the rest follows in the next entries.
 pub const ADMIT_KEYS_MAX: usize = 10_000;
 /// Bytes of the keys or holds in one entry: half of what a log entry may have.
@@ -51,20 +14,6 @@ pub const ROSTER_KEYS_MAX: usize = tidegate_model::limits::DEVICE_KEYS_MAX;
 pub const HOLDS_MAX: usize = 1_000;
 /// Commands of one round; what else is due follows in the next round.
 pub const COMMANDS_MAX: usize = 1_024;
-/// Assumed delay of a sighting without a timestamp, and the longest margin between an outcome and a check that overrules it.
-pub const SIGHTING_DELAY_MAX: Span = Span::from_secs(10 * 60);
-/// Successor releases searched to detect a local rollback.
-pub const STEPS_BACK_MAX: usize = 1_000;
-/// Attributes that define the control group for crashes and silence.
-pub const COMPARISON_ATTRIBUTES: [&str; 2] = ["model", "region"];
-/// Time without contact after which a device is silent, unless its product's `active_window` is shorter.
-pub const SILENT_AFTER_MAX: Span = Span::from_secs(24 * 60 * 60);
-/// False-positive rate of the crash and silence comparisons.
-pub const COMPARISON_FALSE_ALARMS: f64 = 0.01;
-/// Hours with crashes or restarts retained per release; the oldest is dropped.
-pub const CRASH_HOURS_MAX: usize = 720;
-/// Retention of the device counts per release, in days.
-pub const VERSION_DAYS: u32 = 90;
 /// Probability that a sequential test stops a release that fails at the tolerated rate.
 pub const FALSE_ALARMS: f64 = 0.001;
 /// The fewest failures that stop a release by being the majority of a small fleet. Over time, any fleet has one or two.
@@ -81,10 +30,6 @@ pub const SITE_FAILURES_MAX: u32 = 3;
 pub const ISOLATED_VALUES_MAX: usize = 3;
 /// A value can be isolated if at most one in this many known devices has it.
 pub const ISOLATED_KNOWN_PART: u64 = 4;
-/// Deadlines and soaks end at a multiple of this time, so that devices share a counter.
-pub const DEADLINE_BUCKET: Span = Span::from_secs(1);
-/// Shorter deadlines and soaks are not rounded.
-pub const DEADLINE_EXACT_BELOW: Span = Span::from_secs(100);
 /// Buckets per time until a device is silent. A device counts as silent up to one bucket late.
 pub const SILENCE_BUCKETS: u64 = 96;
 /// How long a progress report makes a device count as healthy, if the gate has no deadline and no shorter bake.
@@ -93,12 +38,6 @@ pub const IN_PROGRESS_MAX: Span = Span::from_secs(60 * 60);
 pub const AGES_TESTED: f64 = 136.0;
 /// A gate with only `max_failure_percent` tests parts of the fleet against this multiple of its limit.
 pub const IMPLIED_STOP_FACTOR: f64 = 5.0;
-/// A check overrules an outcome only if it was made at least this fraction of a bake later.
-pub const CHECK_MARGINS_PER_BAKE: u64 = 6;
-/// The usual delay of a sighting. A slot's lease is longer by this much, so that a recent offer is known when it expires.
-pub const SIGHTING_LAG: Span = Span::from_secs(2);
-/// The unit of the limits below, for a stage with neither a bake nor a soak.
-pub const PERIOD_DEFAULT: Span = Span::from_secs(60 * 60);
 /// Bakes without a success after which a rollout that cannot pass is held.
 pub const HELD_AFTER_PERIODS: u64 = 5;
 /// Devices that keep checking and have not begun hold a rollout only after this time, which covers a nightly window.
@@ -114,8 +53,6 @@ pub const PRESENCE_PERIODS: u64 = 2;
 /// The time that nodes and edges need to begin presence tracking and to deliver its sightings.
 pub const PRESENCE_LAG: Span = Span::from_secs(10);
 
-/// By how much the check that got an offer can seem to follow a quick success, because different nodes date them.
-pub const OFFER_CLOCK_SKEW: Span = Span::from_secs(1);
 /// A device that checks regularly is overdue after this many of its usual intervals.
 pub const OVERDUE_INTERVALS: u64 = 3;
 /// The control group for silence has one in this many devices of a product, within the next two limits, or up to twice as many.
@@ -216,12 +153,8 @@ pub const STRIKE_RATES: (f64, f64) = (0.1, 0.5);
 pub const STALL_RATES: (f64, f64) = (0.05, 0.2);
 /// The unacceptable share for a slice in which most devices are overdue. A fault of a slice hits nearly all of it.
 pub(crate) const SLICE_STALL_RATE: f64 = 0.9;
-/// A measured check interval of up to so many poll intervals may be due to a load balancer or an absence.
-pub(crate) const OVERESTIMATE_MAX: u64 = 32;
 /// Probability that stalled devices at the tolerated rate keep a stage from growing and passing.
 pub const STALL_FALSE_ALARMS: f64 = 0.05;
-/// Bytes of a register with its key. A larger one is not written. This is a part of the event log's format.
-pub const REGISTER_BYTES_MAX: usize = 64 * 1024;
 /// The percentage of its quota below which a product's rollouts continue.
 pub const QUOTA_RESUME_PERCENT: u64 = 85;
 /// A shorter outage gets no grace period: nodes retry a report for this long, which covers a change of leader.
@@ -236,16 +169,6 @@ pub const FLAPPING_MAX: Span = Span::from_secs(5 * 60);
 pub const RESEND_DELAY_MAX: Span = Span::from_secs(35);
 /// A product with at most this many devices has its outcomes counted by a scan, with exact times.
 pub const TALLY_EXACT_DEVICES_MAX: u64 = 10_000;
-/// In a larger one, a device that misses its deadline is reported as silent up to this much later.
-pub const TALLY_PROGRESS_BUCKET: Span = Span::from_secs(60);
-/// In a larger one, a device that stops checking is reported as silent up to this much later.
-pub const TALLY_SEEN_BUCKET: Span = Span::from_secs(15 * 60);
-/// Devices with an attribute value or a tag from which it is no longer indexed.
-pub const INDEX_COMMON_DEVICES: u32 = 4_096;
-/// Attribute names of a product whose values are counted. Those of others are always indexed.
-pub const INDEX_NAMES_MAX: usize = 64;
-/// Values of one attribute that are counted. Others are always indexed.
-pub const INDEX_VALUES_MAX: usize = 1_024;
 /// Missing and silent devices that a status names.
 pub const MISSING_NAMES_MAX: usize = 10;
 /// Failed devices that a status names after an acknowledgement, when each needs a hold.

@@ -4,7 +4,7 @@
 
 mod comparison;
 mod limit;
-mod sampling;
+pub(crate) mod sampling;
 mod sums;
 
 pub(crate) use self::comparison::Finding;

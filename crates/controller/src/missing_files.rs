@@ -4,8 +4,8 @@ use tidegate_model::missing_files::{hold_id, is_held, required};
 use tidegate_model::{Artifact, Bundle, Catalog, Command, HoldKind, HoldScope, HoldSpec, Timestamp};
 
 use crate::batch;
-use crate::event::{Event, EventKind};
-use crate::health::{Attribution, Health};
+use tidegate_fleet::{Attribution, FleetState};
+use tidegate_fleet::{Event, EventKind, IngestResult};
 
 /// The result of looking for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,15 +43,18 @@ fn hold(bundle: &Bundle) -> Command {
     batch::apply_hold(spec)
 }
 
-impl Health {
-    /// The release that an event is evidence about. A failure before installation is none while a file of the bundle is missing.
-    #[must_use]
-    pub fn attribute(&self, catalog: &Catalog, event: &Event, at: Timestamp) -> Option<Attribution> {
-        let about = Attribution::of_device(catalog, self, event, at)?;
-        if event.kind != EventKind::Failed || !is_held(catalog, &about.bundle) {
-            return Some(about);
-        }
-        let trial = self.trial(&about.release, &event.device);
-        trial.is_some_and(|trial| trial.reported_at.is_some() && !trial.is_downloading).then_some(about)
+/// The release that an event is evidence about. A failure before installation is none while a file of the bundle is missing.
+#[must_use]
+pub fn attribute(fleet_state: &FleetState, catalog: &Catalog, event: &Event, at: Timestamp) -> Option<Attribution> {
+    let about = Attribution::of_device(catalog, fleet_state, event, at)?;
+    if event.kind != EventKind::Failed || !is_held(catalog, &about.bundle) {
+        return Some(about);
     }
+    let attempt = fleet_state.attempt(&about.release, &event.device);
+    attempt.is_some_and(|attempt| attempt.reported_at.is_some() && !attempt.is_downloading).then_some(about)
+}
+
+/// Ingests an event for the stage that is open at `at`. Its cell is determined later, from the device's current attributes.
+pub fn ingest(fleet_state: &mut FleetState, catalog: &Catalog, event: &Event, at: Timestamp) -> IngestResult {
+    fleet_state.record(event, attribute(fleet_state, catalog, event, at).as_ref(), at)
 }

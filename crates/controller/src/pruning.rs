@@ -7,14 +7,14 @@ use tidegate_machine::retention::{self, Kept, Plan};
 use tidegate_machine::{State, rollback};
 use tidegate_model::{Catalog, ProductId, Release, ReleaseId, RetentionRule, RolloutState, Timestamp, continuous, withdrawal};
 
-use crate::health::{Health, tally};
+use tidegate_fleet::{FleetState, tally};
 
 /// Which published releases of a product stay, and why. If `only` has any, all others do. `unverified` are those that devices run
 /// whose checks are discarded.
 #[must_use]
 pub fn plan_pruning(
     state: &State,
-    (health, unverified): (&Health, &BTreeSet<ReleaseId>),
+    (fleet_state, unverified): (&FleetState, &BTreeSet<ReleaseId>),
     product: &ProductId,
     rule: RetentionRule,
     only: &BTreeSet<ReleaseId>,
@@ -29,15 +29,17 @@ pub fn plan_pruning(
         *count += 1;
         newest.extend((*count <= rule.keep).then_some(&release.id));
     }
-    let running: BTreeSet<&ReleaseId> = health.current_versions(product).filter_map(|(runs, _)| runs).collect();
-    let attempts = |id: &ReleaseId| health.trials(id).into_iter().flat_map(|trials| trials.tally.iter()).map(|(group, _)| group);
+    let running: BTreeSet<&ReleaseId> = fleet_state.current_versions(product).filter_map(|(runs, _)| runs).collect();
+    let attempts = |id: &ReleaseId| {
+        fleet_state.attempts_at(id).into_iter().flat_map(|attempts| attempts.tally.iter()).map(|(group, _)| group)
+    };
     // A device that falls back by itself reports the release that it had before.
     let mut previous: BTreeSet<_> =
         running.iter().flat_map(|id| attempts(id)).filter_map(|group| group.before.as_ref()).collect();
     previous.extend(future_rollback_targets(state, product));
     let is_installing = |id: &ReleaseId| attempts(id).any(|group| matches!(group.state, tally::State::Open { .. }));
     let wanted = |release: &Release| match &release.id {
-        id if running.contains(id) || health.offers(product, id).is_some() || is_installing(id) => Some(Kept::InUse),
+        id if running.contains(id) || fleet_state.offers(product, id).is_some() || is_installing(id) => Some(Kept::InUse),
         id if unverified.contains(id) && !only.contains(id) => Some(Kept::InUse),
         id if previous.contains(id) => Some(Kept::RollbackTarget),
         id if !only.is_empty() && !only.contains(id) => Some(Kept::NotSelected),

@@ -8,10 +8,10 @@ use tidegate_model::{
 };
 
 use crate::batch;
-use crate::event::{Event, EventKind};
-use crate::health::{Attribution, Health};
 use crate::limits::{QUOTA_RESUME_PERCENT, RESEND_DELAY_MAX};
 use crate::rollout_view::RolloutView;
+use tidegate_fleet::{Attribution, FleetState};
+use tidegate_fleet::{Event, EventKind};
 
 const HOLD_PREFIX: &str = "fleet-full";
 /// The reason of a hold that ended while outcomes were missing. It is stored, and compared by [`awaits_resends_since`].
@@ -36,8 +36,8 @@ tidegate_model::named_enum! {
 
 /// How much of its quota a product uses, rounded down.
 #[must_use]
-pub fn quota_percent(state: &State, health: &Health, product: &ProductId) -> u64 {
-    percent(health.usage(product).bytes, state.fleet_limits(product).quota_bytes)
+pub fn quota_percent(state: &State, fleet_state: &FleetState, product: &ProductId) -> u64 {
+    percent(fleet_state.usage(product).bytes, state.fleet_limits(product).quota_bytes)
 }
 
 fn percent(bytes: u64, quota_bytes: u64) -> u64 {
@@ -47,8 +47,8 @@ fn percent(bytes: u64, quota_bytes: u64) -> u64 {
 impl Shedding {
     /// The level of a product.
     #[must_use]
-    pub fn of(state: &State, health: &Health, product: &ProductId) -> Self {
-        Self::at(health.usage(product).bytes, state.fleet_limits(product).quota_bytes)
+    pub fn of(state: &State, fleet_state: &FleetState, product: &ProductId) -> Self {
+        Self::at(fleet_state.usage(product).bytes, state.fleet_limits(product).quota_bytes)
     }
 
     /// The level at which `bytes` of a quota are used.
@@ -65,17 +65,17 @@ impl Shedding {
     /// Whether an event is a success that ends a recorded attempt, and is taken. It outranks other reports: otherwise a gate would
     /// count only the failures of the devices that were already installing, and take the others for silent.
     #[must_use]
-    pub fn admits_success(self, catalog: &Catalog, health: &Health, event: &Event, at: Timestamp) -> bool {
-        let trial = || health.trial(&Attribution::of(catalog, event, at)?.release, &event.device);
+    pub fn admits_success(self, catalog: &Catalog, fleet_state: &FleetState, event: &Event, at: Timestamp) -> bool {
+        let attempt = || fleet_state.attempt(&Attribution::of(catalog, event, at)?.release, &event.device);
         self < Self::Failures
             && event.kind == EventKind::Succeeded
-            && trial().is_some_and(|trial| trial.healthy_since().is_none())
+            && attempt().is_some_and(|attempt| attempt.healthy_since().is_none())
     }
 
     /// Whether a register of the product is written. An existing one may be recording an outcome.
     #[must_use]
-    pub fn admits_register(self, health: &Health, key: &str, value: &[u8]) -> bool {
-        let fits = || health.register(key).is_some_and(|old| self < Self::Failures || value.len() <= old.value.len());
+    pub fn admits_register(self, fleet_state: &FleetState, key: &str, value: &[u8]) -> bool {
+        let fits = || fleet_state.register(key).is_some_and(|old| self < Self::Failures || value.len() <= old.value.len());
         self < Self::Reports || value.is_empty() || fits()
     }
 }
@@ -115,9 +115,9 @@ fn own_holds(catalog: &Catalog) -> impl Iterator<Item = &Hold> {
 
 /// Commands that hold the gated rollouts whose reports are refused, and that release the others. A hold is an ordinary freeze that is
 /// limited to the release, so every released node, edge and SDK obeys it. A rollout without a gate, such as an urgent fix, continues.
-pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool, now: Timestamp) -> Vec<Command> {
+pub(crate) fn holds_due(state: &State, fleet_state: &FleetState, is_log_full: bool, now: Timestamp) -> Vec<Command> {
     let catalog = state.catalog();
-    let is_above = |product: &ProductId, percent| is_log_full || quota_percent(state, health, product) >= percent;
+    let is_above = |product: &ProductId, percent| is_log_full || quota_percent(state, fleet_state, product) >= percent;
     let needs_hold = |id: &ReleaseId, percent| {
         catalog.releases().get(id).is_some_and(|stored| {
             matches!(stored.body.rollout.state, RolloutState::Active | RolloutState::Paused)
@@ -128,7 +128,7 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool, now: 
     let ended = own_holds(catalog).filter(|hold| {
         hold.release.as_ref().is_some_and(|release| hold_id(release) == hold.id && !needs_hold(release, QUOTA_RESUME_PERCENT))
     });
-    let mut commands: Vec<Command> = ended.filter_map(|hold| lift(catalog, health, hold, now)).collect();
+    let mut commands: Vec<Command> = ended.filter_map(|hold| lift(catalog, fleet_state, hold, now)).collect();
     if catalog.products().keys().any(|product| is_above(product, SHED_REPORTS_PERCENT)) {
         let is_due = |id: &ReleaseId| needs_hold(id, SHED_REPORTS_PERCENT) && held(catalog, id).is_none();
         let due = catalog.releases().iter().filter(|(id, _)| is_due(id));
@@ -138,7 +138,7 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool, now: 
 }
 
 /// Lifts a hold. It stays as an ended hold while [`awaits_resends_since`] or [`silence_limit`] needs it.
-fn lift(catalog: &Catalog, health: &Health, hold: &Hold, now: Timestamp) -> Option<Command> {
+fn lift(catalog: &Catalog, fleet_state: &FleetState, hold: &Hold, now: Timestamp) -> Option<Command> {
     let delete = || Some(batch::delete_hold(hold.id.clone()));
     let Some(stored) = hold.release.as_ref().and_then(|id| catalog.releases().get(id)) else { return delete() };
     let (release, rollout) = (&stored.body, &stored.body.rollout);
@@ -147,7 +147,7 @@ fn lift(catalog: &Catalog, health: &Health, hold: &Hold, now: Timestamp) -> Opti
     let extends_deadline = (rollout.state == RolloutState::Paused || (is_active && has_stood_still))
         && RolloutView::of(catalog, stored).stage().and_then(|stage| stage.gate.as_ref()?.deadline).is_some();
     let awaits_resends = match hold.until {
-        None => lacks_outcomes(health, release),
+        None => lacks_outcomes(fleet_state, release),
         Some(_) => awaits_resends_since(catalog, release).is_some_and(|since| now < since.plus(RESEND_DELAY_MAX)),
     };
     if !(extends_deadline || (is_active && awaits_resends)) {
@@ -161,9 +161,9 @@ fn lift(catalog: &Catalog, health: &Health, hold: &Hold, now: Timestamp) -> Opti
 }
 
 /// Whether a device was offered the release or is installing it. Refusals are not replicated, so this stands for them.
-fn lacks_outcomes(health: &Health, release: &Release) -> bool {
-    health.offers(&release.product, &release.id).is_some_and(|offers| offers.iter().any(|(_, devices)| devices > 0))
-        || health.outcomes(&release.id).values().any(|outcomes| outcomes.running > 0)
+fn lacks_outcomes(fleet_state: &FleetState, release: &Release) -> bool {
+    fleet_state.offers(&release.product, &release.id).is_some_and(|offers| offers.iter().any(|(_, devices)| devices > 0))
+        || fleet_state.outcomes(&release.id).values().any(|outcomes| outcomes.running > 0)
 }
 
 fn hold(release: &Release, is_log_full: bool) -> HoldSpec {

@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use tidegate_machine::State;
 use tidegate_model::{Catalog, DeviceKey, ProductId, Timestamp};
 
-use crate::health::{Finished, Health};
 use crate::quota::Shedding;
+use tidegate_fleet::{Finished, FleetState};
 
 /// The deleted releases, and the finished ones whose attempts are older than their product's retention. A product that nears its quota also
 /// loses those of its oldest one, so that history never stops a rollout.
 #[must_use]
-pub fn expired_attempts(state: &State, health: &Health, now: Timestamp) -> Vec<Finished> {
+pub fn expired_attempts(state: &State, fleet_state: &FleetState, now: Timestamp) -> Vec<Finished> {
     let (mut expired, mut oldest) = (Vec::new(), BTreeMap::new());
-    for (finished, product, last_at) in health.finished(state.catalog()) {
+    for (finished, product, last_at) in fleet_state.finished(state.catalog()) {
         let retention = state.fleet_limits(product).attempt_retention;
         if finished.is_deleted || retention.is_some_and(|retention| last_at.is_none_or(|at| at.plus(retention) <= now)) {
             expired.push(finished);
-        } else if Shedding::of(state, health, product) > Shedding::Nothing
+        } else if Shedding::of(state, fleet_state, product) > Shedding::Nothing
             && oldest.get(product).is_none_or(|(at, _)| last_at < *at)
         {
             oldest.insert(product, (last_at, finished));
@@ -31,12 +31,12 @@ pub fn expired_attempts(state: &State, health: &Health, now: Timestamp) -> Vec<F
 /// expire: without a sighting they would count as active.
 pub fn inactive_devices<'a>(
     catalog: &'a Catalog,
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     product: &'a ProductId,
     last: Option<DeviceKey>,
     cutoff: Timestamp,
 ) -> impl Iterator<Item = (DeviceKey, bool)> + 'a {
-    health.devices(product, last.clone()).filter(move |(key, _)| Some(key) != last.as_ref()).map(move |(key, seen)| {
+    fleet_state.devices(product, last.clone()).filter(move |(key, _)| Some(key) != last.as_ref()).map(move |(key, seen)| {
         let is_inactive = seen.at < cutoff && catalog.records().get(product, key.as_str()).is_none();
         (key, is_inactive)
     })

@@ -7,18 +7,18 @@ use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Wit
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Release, ReleaseId, Span, StepAction, Timestamp};
 
 use crate::contact::{installing_since, silence_limit};
-use crate::event::Ending;
-use crate::fleet::Loaded;
 use crate::grace::Outage;
-use crate::health::Health;
-use crate::health::index::{Term, min_key};
-use crate::health::trial::Trial;
 use crate::limits::{
     FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, STRIKE_RATES,
 };
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 use crate::update_slots;
+use tidegate_fleet::Ending;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::index::{Term, min_key};
+use tidegate_fleet::known::Loaded;
 
 /// Watches the rollbacks in progress.
 #[derive(Clone, Default)]
@@ -53,26 +53,26 @@ impl Rollbacks {
     pub(crate) fn due(
         &mut self,
         catalog: &Catalog,
-        health: &Health,
+        fleet_state: &FleetState,
         outage: Option<Outage>,
         is_log_full: bool,
         now: Timestamp,
     ) -> Vec<Command> {
         let (mut samples, mut commands) = (std::mem::take(&mut self.samples), Vec::new());
         for stored in catalog.releases().values() {
-            let Some(rollback) = InProgress::of(health, &stored.body) else { continue };
+            let Some(rollback) = InProgress::of(fleet_state, &stored.body) else { continue };
             let resent_at = outage.and_then(|outage| outage.grace(rollback.since)).map(|grace| grace.until);
             let heard_since = (!is_log_full).then(|| resent_at.unwrap_or_default());
             let last = samples.remove(&stored.body.id).filter(|it| it.subject == rollback.subject() && now < it.valid_until);
-            let is_needed =
-                (rollback.is_halted || rollback.running() > 0) && health.last_report_at(rollback.target) > Some(rollback.since);
+            let is_needed = (rollback.is_halted || rollback.running() > 0)
+                && fleet_state.last_report_at(rollback.target) > Some(rollback.since);
             let sample = heard_since.filter(|_| is_needed).map(|at| last.unwrap_or_else(|| rollback.sample(catalog, at, now)));
             self.samples.extend(sample.map(|sample| (stored.body.id.clone(), sample)));
             let is_stuck = || {
-                let has_more = || health.queued(&stored.body.product, stored.body.cohort.as_str()).is_some();
+                let has_more = || fleet_state.queued(&stored.body.product, stored.body.cohort.as_str()).is_some();
                 heard_since.is_some()
                     && (rollback.is_halted || has_more())
-                    && update_slots::is_stuck_going_back(catalog, health, &stored.body, now)
+                    && update_slots::is_stuck_going_back(catalog, fleet_state, &stored.body, now)
             };
             let fails =
                 || is_stuck() || rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others));
@@ -96,47 +96,50 @@ impl Rollbacks {
 
 /// Whether the device has failed to install `target` since then, other than by a download error, and has not recovered, or has been
 /// in a crash loop on it.
-pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &DeviceKey, since: Timestamp) -> bool {
-    let Some(trial) = health.trial(target, device) else { return false };
-    let last = trial.outcomes.last().filter(|last| last.ingested.at > since);
-    let is_looping = match trial.crashes[..] {
+pub(crate) fn has_failed_since(fleet_state: &FleetState, target: &ReleaseId, device: &DeviceKey, since: Timestamp) -> bool {
+    let Some(attempt) = fleet_state.attempt(target, device) else { return false };
+    let last = attempt.outcomes.last().filter(|last| last.ingested.at > since);
+    let is_looping = match attempt.crashes[..] {
         [.., one, two] => last.is_some_and(|last| last.ingested.at <= one.at) && two.at <= one.at.plus(ROLLBACK_CRASH_GAP_MAX),
         _ => false,
     };
     let failure = last.filter(|last| last.ending.is_failure() && !last.is_download_error);
-    is_looping || failure.is_some_and(|failure| fell_back_at(health, target, device).is_none_or(|at| at <= failure.ingested.at))
+    is_looping
+        || failure.is_some_and(|failure| fell_back_at(fleet_state, target, device).is_none_or(|at| at <= failure.ingested.at))
 }
 
 /// When the device fell back to `target` by itself, if that is how it came to run it.
-fn fell_back_at(health: &Health, target: &ReleaseId, device: &DeviceKey) -> Option<Timestamp> {
-    let seen = health.device(&health.trials(target)?.product, device).filter(|seen| seen.runs.as_ref() == Some(target))?;
-    let left = health.trial(seen.history.previous.as_ref()?, device)?;
+fn fell_back_at(fleet_state: &FleetState, target: &ReleaseId, device: &DeviceKey) -> Option<Timestamp> {
+    let seen = fleet_state
+        .device(&fleet_state.attempts_at(target)?.product, device)
+        .filter(|seen| seen.runs.as_ref() == Some(target))?;
+    let left = fleet_state.attempt(seen.history.previous.as_ref()?, device)?;
     left.outcomes.last().filter(|last| last.ending == Ending::RolledBack).map(|last| last.ingested.at)
 }
 
 /// Whether devices that may be active still have a release that is rolled back. It reads counters, and a bounded number of devices.
-pub(crate) fn has_devices_left(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
+pub(crate) fn has_devices_left(catalog: &Catalog, fleet_state: &FleetState, bad: &Release, now: Timestamp) -> bool {
     let window = || catalog.products().get(&bad.product).map(|product| product.body.active_window).unwrap_or_default();
-    let Some(rollback) = InProgress::of(health, bad).filter(|it| now <= it.since.plus(window())) else { return false };
+    let Some(rollback) = InProgress::of(fleet_state, bad).filter(|it| now <= it.since.plus(window())) else { return false };
     // The attempt of a device that has moved on to a fix stays open.
     let is_installing = || bad.next.is_none() && rollback.may_be_installing(withdrawal::patience(catalog, bad));
-    let had_it = |device: &DeviceKey| bad.next.is_none() || health.trial(&bad.id, device).is_some();
+    let had_it = |device: &DeviceKey| bad.next.is_none() || fleet_state.attempt(&bad.id, device).is_some();
     let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|it| rollback.is_stuck(it) && had_it(it));
-    let was_involved = |device: &DeviceKey| health.trial(&bad.id, device).is_some();
+    let was_involved = |device: &DeviceKey| fleet_state.attempt(&bad.id, device).is_some();
     rollback.running() > 0
         || is_installing()
         || has_failed()
         || rollback.unhealthy().any(|device| was_involved(&device))
-        || runs_origin(catalog, health, bad)
+        || runs_origin(catalog, fleet_state, bad)
 }
 
 /// Whether devices of a copy's cohort have not checked since that was split off, and so are still recorded with the origin.
-fn runs_origin(catalog: &Catalog, health: &Health, copy: &Release) -> bool {
+fn runs_origin(catalog: &Catalog, fleet_state: &FleetState, copy: &Release) -> bool {
     let origin = copy.id.as_str().rsplit_once('@').and_then(|(id, _)| ReleaseId::new(id).ok());
-    let has_devices = |origin: &ReleaseId| health.current_versions(&copy.product).any(|(runs, _)| runs == Some(origin));
+    let has_devices = |origin: &ReleaseId| fleet_state.current_versions(&copy.product).any(|(runs, _)| runs == Some(origin));
     let cohort = catalog.cohorts().get(&(copy.product.clone(), copy.cohort.clone()));
     let Some((origin, cohort)) = origin.filter(has_devices).zip(cohort) else { return false };
-    Loaded::scan(catalog, health, &copy.product, None).take(ROLLBACK_SAMPLE_MAX).any(|device| {
+    Loaded::scan(catalog, fleet_state, &copy.product, None).take(ROLLBACK_SAMPLE_MAX).any(|device| {
         let known = device.known();
         known.seen.is_some_and(|seen| seen.runs.as_ref() == Some(&origin))
             && cohort.body.rules.iter().any(|rule| rule.matches(&known))
@@ -153,7 +156,7 @@ fn stops(failed: u64, healthy: u64) -> bool {
 }
 
 struct InProgress<'a> {
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     bad: &'a Release,
     target: &'a ReleaseId,
     since: Timestamp,
@@ -161,66 +164,68 @@ struct InProgress<'a> {
 }
 
 impl<'a> InProgress<'a> {
-    fn of(health: &'a Health, bad: &'a Release) -> Option<Self> {
+    fn of(fleet_state: &'a FleetState, bad: &'a Release) -> Option<Self> {
         let Some(Withdrawal::Rollback { since, is_halted }) = Withdrawal::of(&bad.rollout) else { return None };
-        Some(Self { health, bad, target: bad.rollout.revert_to.as_ref()?, since, is_halted })
+        Some(Self { fleet_state, bad, target: bad.rollout.revert_to.as_ref()?, since, is_halted })
     }
 
     /// A halted rollback gets few reports, and each may end the halt.
     fn subject(&self) -> (Timestamp, Option<Timestamp>) {
         let releases = self.bad.next.iter().chain([self.target]).filter(|_| self.is_halted);
-        (self.since, releases.filter_map(|id| self.health.last_report_at(id)).max())
+        (self.since, releases.filter_map(|id| self.fleet_state.last_report_at(id)).max())
     }
 
     /// The devices that still run the bad release.
     fn running(&self) -> u64 {
-        let versions = self.health.current_versions(&self.bad.product);
+        let versions = self.fleet_state.current_versions(&self.bad.product);
         versions.filter(|(runs, _)| *runs == Some(&self.bad.id)).map(|(_, devices)| devices).sum()
     }
 
     /// Whether a device is still installing the bad release, or too many have attempted it to rule that out.
     fn may_be_installing(&self, patience: Span) -> bool {
-        let Self { health, bad, .. } = *self;
-        let total = health.total_outcomes(&bad.id);
-        let is_installing = |(key, trial): (DeviceKey, Arc<Trial>)| {
-            installing_since(&trial, || Some(health.device(&bad.product, &key)?.at), patience).is_some()
+        let Self { fleet_state, bad, .. } = *self;
+        let total = fleet_state.total_outcomes(&bad.id);
+        let is_installing = |(key, attempt): (DeviceKey, Arc<Attempt>)| {
+            installing_since(&attempt, || Some(fleet_state.device(&bad.product, &key)?.at), patience).is_some()
         };
         total.running > 0
             && (total.attempted > ROLLBACK_SAMPLE_MAX as u64
-                || health.attempts(&bad.id).take(ROLLBACK_SAMPLE_MAX).any(is_installing))
+                || fleet_state.attempts(&bad.id).take(ROLLBACK_SAMPLE_MAX).any(is_installing))
     }
 
     /// A refusal says nothing about the old version.
     fn has_failed(&self, device: &DeviceKey) -> bool {
-        self.is_stuck(device) && !self.health.device(&self.bad.product, device).is_some_and(|seen| seen.history.has_refused)
+        self.is_stuck(device) && !self.fleet_state.device(&self.bad.product, device).is_some_and(|seen| seen.history.has_refused)
     }
 
     /// Whether it has failed or refused. A device that has moved on to a fix no longer counts.
     fn is_stuck(&self, device: &DeviceKey) -> bool {
-        let runs = || self.health.running_release(&self.bad.product, device);
-        has_failed_since(self.health, self.target, device, self.since)
+        let runs = || self.fleet_state.running_release(&self.bad.product, device);
+        has_failed_since(self.fleet_state, self.target, device, self.since)
             && (self.bad.next.is_none() || runs().is_none_or(|runs| runs == self.bad.id || runs == *self.target))
     }
 
     /// The devices on which the target has failed at least once during the rollback, and some on which it has crashed.
     fn failed_since(&self) -> impl Iterator<Item = &'a DeviceKey> {
-        let Self { health, target, since, .. } = *self;
-        let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(move |((of, _), _)| of == target);
+        let Self { fleet_state, target, since, .. } = *self;
+        let failures =
+            fleet_state.failed_attempts.range((target.clone(), min_key())..).take_while(move |((of, _), _)| of == target);
         let failed: BTreeSet<_> = failures.filter(|(_, (_, at))| *at > since).map(|((_, device), _)| device).collect();
-        let crashing = health.trials(target).into_iter().flat_map(|trials| &trials.crashing).take(ROLLBACK_SAMPLE_MAX);
+        let crashing =
+            fleet_state.attempts_at(target).into_iter().flat_map(|attempts| &attempts.crashing).take(ROLLBACK_SAMPLE_MAX);
         let crashing: Vec<_> = crashing.filter(|device| !failed.contains(device)).collect();
         failed.into_iter().chain(crashing)
     }
 
     /// Some of the devices that name the target as unhealthy, however they came to run it.
     fn unhealthy(&self) -> impl Iterator<Item = DeviceKey> + 'a {
-        let Self { health, bad, target, .. } = *self;
+        let Self { fleet_state, bad, target, .. } = *self;
         let indexed =
-            health.devices_with(&bad.product, std::iter::once(Term::attribute(UNHEALTHY_ATTRIBUTE, target.as_str())), None);
+            fleet_state.devices_with(&bad.product, std::iter::once(Term::attribute(UNHEALTHY_ATTRIBUTE, target.as_str())), None);
         // The index lacks a value that many devices have had.
-        let crashing = health.trials(target).into_iter().flat_map(|trials| &trials.crashing).cloned();
+        let crashing = fleet_state.attempts_at(target).into_iter().flat_map(|attempts| &attempts.crashing).cloned();
         indexed.into_iter().flatten().chain(crashing).take(ROLLBACK_SAMPLE_MAX).filter(move |key| {
-            health
+            fleet_state
                 .device(&bad.product, key)
                 .is_some_and(|seen| seen.facts.attribute(UNHEALTHY_ATTRIBUTE) == Some(target.as_str()))
         })
@@ -228,17 +233,18 @@ impl<'a> InProgress<'a> {
 
     /// Tests the reported failures. Devices without an outcome count as healthy.
     fn is_failing(&self) -> bool {
-        let Self { health, bad, target, .. } = *self;
+        let Self { fleet_state, bad, target, .. } = *self;
         let recent: Vec<&DeviceKey> = self.failed_since().collect();
         if recent.is_empty() {
             return false;
         }
-        let back = health.total_outcomes(&bad.id).succeeded.saturating_sub(self.running());
+        let back = fleet_state.total_outcomes(&bad.id).succeeded.saturating_sub(self.running());
         let offered: u64 =
-            health.offers(&bad.product, target).into_iter().flat_map(|it| it.iter()).map(|(_, devices)| devices).sum();
-        let healthy = back + offered + health.total_outcomes(target).running;
+            fleet_state.offers(&bad.product, target).into_iter().flat_map(|it| it.iter()).map(|(_, devices)| devices).sum();
+        let healthy = back + offered + fleet_state.total_outcomes(target).running;
         let had_release = |device: &DeviceKey| {
-            health.trial(&bad.id, device).is_some() || health.running_release(&bad.product, device).as_ref() == Some(&bad.id)
+            fleet_state.attempt(&bad.id, device).is_some()
+                || fleet_state.running_release(&bad.product, device).as_ref() == Some(&bad.id)
         };
         let failed = || recent.iter().filter(|it| self.has_failed(it) && had_release(it)).count();
         // The first test reads no device.
@@ -251,19 +257,19 @@ impl<'a> InProgress<'a> {
         let valid_until = now.plus(Span::from_millis(patience.as_millis() / 4));
         let mut sample =
             Sample { subject: self.subject(), valid_until, silent: 0, installing: 0, succeeded: 0, failed: 0, others: 0 };
-        for (key, of_bad) in self.health.attempts(&self.bad.id).take(ROLLBACK_SAMPLE_MAX) {
-            let Some(trial) = self.health.trial(self.target, &key).filter(|it| it.reported_at > Some(self.since)) else {
+        for (key, of_bad) in self.fleet_state.attempts(&self.bad.id).take(ROLLBACK_SAMPLE_MAX) {
+            let Some(attempt) = self.fleet_state.attempt(self.target, &key).filter(|it| it.reported_at > Some(self.since)) else {
                 continue;
             };
-            let seen = self.health.device(&self.bad.product, &key);
+            let seen = self.fleet_state.device(&self.bad.product, &key);
             let seen =
-                seen.filter(|seen| trial.is_installing() && !trial.is_deferred && seen.runs.as_ref() == Some(&self.bad.id));
+                seen.filter(|seen| attempt.is_installing() && !attempt.is_deferred && seen.runs.as_ref() == Some(&self.bad.id));
             sample.installing += u64::from(seen.is_some());
             let is_silent = seen.is_some_and(|seen| {
-                let limit = silence_limit(patience, &seen, [&*of_bad, &*trial]);
-                seen.at.max(heard_since).max(trial.reported_at.unwrap_or_default()).plus(limit) < now
+                let limit = silence_limit(patience, &seen, [&*of_bad, &*attempt]);
+                seen.at.max(heard_since).max(attempt.reported_at.unwrap_or_default()).plus(limit) < now
             });
-            let outcome = trial.outcomes.last().filter(|last| last.ingested.at > self.since && !last.is_download_error);
+            let outcome = attempt.outcomes.last().filter(|last| last.ingested.at > self.since && !last.is_download_error);
             sample.succeeded += u64::from(outcome.is_some_and(|last| !last.ending.is_failure()));
             sample.failed += u64::from(self.has_failed(&key));
             *if is_silent { &mut sample.silent } else { &mut sample.others } += 1;

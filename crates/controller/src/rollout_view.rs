@@ -53,7 +53,7 @@ impl<'a> RolloutView<'a> {
 
     /// The time scale of the current stage: its bake or soak.
     pub(crate) fn period(&self) -> Span {
-        self.stage().and_then(Stage::period).unwrap_or(crate::limits::PERIOD_DEFAULT)
+        self.stage().and_then(Stage::period).unwrap_or(tidegate_fleet::limits::PERIOD_DEFAULT)
     }
 
     /// When the current stage opened, shifted by the pauses and freezes since.

@@ -19,7 +19,7 @@ pub use self::rollback::{Return, Returns, RollbackScan};
 pub use self::search::{Found, Hit, Matcher, Query, Search, SortBy};
 pub use self::status::{DeviceStatus, failed_releases, operator_holds};
 pub use self::timeline::{ModelOutcomes, Point, Timeline, TimelineScan};
-use crate::health::Health;
+use tidegate_fleet::FleetState;
 
 /// What a step reads.
 #[derive(Clone, Copy)]
@@ -27,7 +27,7 @@ pub struct Inputs<'a> {
     /// The objects.
     pub catalog: &'a Catalog,
     /// The evidence.
-    pub health: &'a Health,
+    pub fleet_state: &'a FleetState,
     /// The time.
     pub now: Timestamp,
 }

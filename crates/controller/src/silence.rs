@@ -1,15 +1,16 @@
 //! Compares how often devices go silent after an offer with a control group: same model and region, but no offer.
 //!
-//! The test is that of `health::crashes`, with w the share of the group that was offered the release. Nights, holidays and
+//! The test is that of `fleet_state::crashes`, with w the share of the group that was offered the release. Nights, holidays and
 //! outages silence both sides and cancel out.
 
 use tidegate_model::{Exposure, Product, ReleaseId, Span, Stage, Timestamp};
 
 use crate::adaptive::control::Arms;
-use crate::bucket::round_up;
-use crate::health::Seen;
-use crate::limits::{COMPARISON_FALSE_ALARMS, CONTROL_GONE_INTERVALS, SILENCE_BUCKETS, SILENT_AFTER_MAX};
+use crate::limits::{CONTROL_GONE_INTERVALS, SILENCE_BUCKETS};
 use crate::rollout_view::RolloutView;
+use tidegate_fleet::Seen;
+use tidegate_fleet::bucket::round_up;
+use tidegate_fleet::limits::{COMPARISON_FALSE_ALARMS, SILENT_AFTER_MAX};
 
 /// After how long a device of a product counts as silent.
 pub(crate) fn silent_after(product: &Product) -> Span {

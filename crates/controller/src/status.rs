@@ -25,14 +25,14 @@ pub use self::action::Action;
 pub use self::cause::{Cause, Condition, State};
 pub use self::counters::{AwaitedTargets, Counters, Waits};
 use self::restrictions::Restrictions;
-use crate::health::Health;
 use crate::rollbacks;
+use tidegate_fleet::FleetState;
 
 /// The inputs of all statuses at one instant. Share one among many rollouts: its first use indexes the catalog's holds.
 pub struct Statuses {
     catalog: Catalog,
     trust: Trust,
-    health: Option<Health>,
+    fleet_state: Option<FleetState>,
     is_withheld: fn(&Catalog, &Release) -> bool,
     revert_refusal: Box<RevertTest>,
     recent_waits: RecentWaits,
@@ -104,7 +104,7 @@ impl Statuses {
         Self {
             catalog,
             trust,
-            health: None,
+            fleet_state: None,
             is_withheld: |_, _| false,
             revert_refusal: Box::new(|_, _| None),
             recent_waits,
@@ -115,8 +115,8 @@ impl Statuses {
 
     /// Adds the device reports, which must be complete.
     #[must_use]
-    pub fn with_health(self, health: &Health) -> Self {
-        Self { health: Some(health.clone()), ..self }
+    pub fn with_fleet_state(self, fleet_state: &FleetState) -> Self {
+        Self { fleet_state: Some(fleet_state.clone()), ..self }
     }
 
     /// Adds the rule by which a node withholds releases while reports cannot be recorded or judged.
@@ -190,14 +190,14 @@ impl Statuses {
     /// Whether its rollback has devices left, or has stopped and no newer release has been published for them.
     #[must_use]
     pub fn is_rolling_back(&self, release: &Release) -> bool {
-        let has_devices = |health| rollbacks::has_devices_left(&self.catalog, health, release, self.now);
-        release.next.is_none() && withdrawal::is_halted(&release.rollout) || self.health.as_ref().is_some_and(has_devices)
+        let has_devices = |fleet_state| rollbacks::has_devices_left(&self.catalog, fleet_state, release, self.now);
+        release.next.is_none() && withdrawal::is_halted(&release.rollout) || self.fleet_state.as_ref().is_some_and(has_devices)
     }
 
     /// Whether devices fail on a completed release, and no gate is left to stop it.
     #[must_use]
     pub fn is_failing(&self, release: &Release) -> bool {
-        self.health.as_ref().is_some_and(|health| crate::late::fails_unmonitored(&self.catalog, health, release))
+        self.fleet_state.as_ref().is_some_and(|fleet_state| crate::late::fails_unmonitored(&self.catalog, fleet_state, release))
     }
 
     /// Why agents that verify signatures refuse a release that is in progress, or is the latest of its cohort.
@@ -218,24 +218,24 @@ impl Statuses {
     /// Whether the device's latest outcome for the release is a success.
     #[must_use]
     pub fn has_succeeded(&self, release: &ReleaseId, device: &DeviceKey) -> bool {
-        self.health.as_ref().and_then(|health| health.trial(release, device)?.healthy_since()).is_some()
+        self.fleet_state.as_ref().and_then(|fleet_state| fleet_state.attempt(release, device)?.healthy_since()).is_some()
     }
 
     /// The hold with the update slots, if the release is on offer and its devices wait behind others that are down.
     #[must_use]
     pub fn stuck_slots(&self, release: &Release) -> Option<tidegate_model::HoldId> {
         let is_offered = matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed);
-        crate::update_slots::stuck_hold(&self.catalog, self.health.as_ref().filter(|_| is_offered)?, release, self.now)
+        crate::update_slots::stuck_hold(&self.catalog, self.fleet_state.as_ref().filter(|_| is_offered)?, release, self.now)
     }
 
     fn restrictions(&self) -> &Restrictions {
-        self.restrictions.get_or_init(|| Restrictions::of(&self.catalog, self.health.as_ref(), self.now))
+        self.restrictions.get_or_init(|| Restrictions::of(&self.catalog, self.fleet_state.as_ref(), self.now))
     }
 
     fn counts(&self, status: &Status<'_>, counters: Option<&Counters>) -> DeviceCounts {
         let rollout = &status.release.rollout;
-        let by_stage = self.health.as_ref().map(|health| health.outcomes(&status.release.id));
-        let total = self.health.as_ref().map(|health| health.total_outcomes(&status.release.id));
+        let by_stage = self.fleet_state.as_ref().map(|fleet_state| fleet_state.outcomes(&status.release.id));
+        let total = self.fleet_state.as_ref().map(|fleet_state| fleet_state.total_outcomes(&status.release.id));
         let stage = match counters {
             Some(counters) => Some(counters.stage),
             None if !rollout.evidence.is_empty() => Some(rollout.evidence.stage),

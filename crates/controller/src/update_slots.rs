@@ -17,9 +17,9 @@ use tidegate_model::{
 use self::holder::Holder;
 use crate::batch;
 use crate::diff::changed_keys;
-use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::limits::UPDATE_SLOT_COOLDOWN;
+use tidegate_fleet::FleetState;
 
 /// The hold ended long ago, so that it blocks nothing.
 const HOLD_PERIOD: (Timestamp, Timestamp) = (Timestamp::from_secs(946_684_800), Timestamp::from_secs(946_684_801));
@@ -55,7 +55,7 @@ struct Cooling {
 
 impl UpdateSlots {
     /// The changes of the holders that are due.
-    pub(crate) fn due(&mut self, catalog: &Catalog, health: &Health, ledgers: &Ledgers, now: Timestamp) -> Vec<Command> {
+    pub(crate) fn due(&mut self, catalog: &Catalog, fleet_state: &FleetState, ledgers: &Ledgers, now: Timestamp) -> Vec<Command> {
         for id in changed_keys(&self.policies, catalog.policies()) {
             let mut gates = catalog.policies().get(id).into_iter().flat_map(|it| &it.body.stages).flat_map(|stage| &stage.gate);
             if gates.any(|gate| gate.max_unavailable.is_some()) {
@@ -73,8 +73,8 @@ impl UpdateSlots {
                 continue;
             };
             let current = holders(catalog, &hold).cloned().unwrap_or_default();
-            let count = limit.of(devices(catalog, health, ledgers, latest));
-            let wanted = slots.assign(catalog, health, latest, &current, count, now);
+            let count = limit.of(devices(catalog, fleet_state, ledgers, latest));
+            let wanted = slots.assign(catalog, fleet_state, latest, &current, count, now);
             commands.extend((wanted != current).then(|| store(&hold, latest, limit, wanted)));
             self.cohorts.insert(hold, slots);
         }
@@ -96,13 +96,13 @@ impl CohortSlots {
     fn assign(
         &mut self,
         catalog: &Catalog,
-        health: &Health,
+        fleet_state: &FleetState,
         latest: &Release,
         current: &BTreeSet<DeviceKey>,
         count: u64,
         now: Timestamp,
     ) -> BTreeSet<DeviceKey> {
-        let state = |key: &DeviceKey, granted_at| Holder::of(catalog, health, latest, key, granted_at, now);
+        let state = |key: &DeviceKey, granted_at| Holder::of(catalog, fleet_state, latest, key, granted_at, now);
         let (mut wanted, mut edges) = (BTreeSet::new(), Vec::new());
         self.granted.retain(|key, _| current.contains(key));
         self.cooling.retain(|key, cooling| now < cooling.until && !current.contains(key));
@@ -122,15 +122,15 @@ impl CohortSlots {
                 let was_offered = matches!(state, Holder::Offered(_));
                 self.cooling.insert(key.clone(), Cooling { granted_at, until: now.plus(UPDATE_SLOT_COOLDOWN), was_offered });
                 // The longer a device has been away, the longer it waits for another turn.
-                let away = health.device(&latest.product, key).map(|seen| now.since(seen.at)).unwrap_or_default();
+                let away = fleet_state.device(&latest.product, key).map(|seen| now.since(seen.at)).unwrap_or_default();
                 self.missed.insert(key.clone(), now.plus(away));
             }
         }
         let occupied = wanted.len() + self.cooling.keys().filter(|key| !wanted.contains(*key)).count();
         let free = usize::try_from(count).unwrap_or(usize::MAX).saturating_sub(occupied);
-        let queue = health.queued(&latest.product, latest.cohort.as_str()).filter(|_| free > 0);
+        let queue = fleet_state.queued(&latest.product, latest.cohort.as_str()).filter(|_| free > 0);
         if let Some(queue) = queue {
-            let runs_on = |key: &DeviceKey| health.device(&latest.product, key).is_some_and(|seen| seen.has_pending_offer());
+            let runs_on = |key: &DeviceKey| fleet_state.device(&latest.product, key).is_some_and(|seen| seen.has_pending_offer());
             self.missed.retain(|key, _| queue.contains(key) || self.cooling.contains_key(key) || runs_on(key));
             let mut again: Vec<_> =
                 self.missed.iter().filter(|(key, _)| queue.contains(*key)).map(|(key, at)| (*at, key)).collect();
@@ -146,15 +146,16 @@ impl CohortSlots {
 }
 
 /// The devices to which a percentage refers: those on a release of the cohort, unless the latest one has fewer targets.
-fn devices(catalog: &Catalog, health: &Health, ledgers: &Ledgers, latest: &Release) -> u64 {
+fn devices(catalog: &Catalog, fleet_state: &FleetState, ledgers: &Ledgers, latest: &Release) -> u64 {
     let is_of_cohort = |runs: &ReleaseId| catalog.releases().get(runs).is_some_and(|it| it.body.cohort == latest.cohort);
-    let all = health.current_versions(&latest.product).filter(|(runs, _)| runs.is_none_or(is_of_cohort));
+    let all = fleet_state.current_versions(&latest.product).filter(|(runs, _)| runs.is_none_or(is_of_cohort));
     let all = all.map(|(_, devices)| devices).sum::<u64>();
     // Retired devices are no capacity. They have missed their slot on the roster, or never tried the completed release.
-    let attempted = || health.total_outcomes(&latest.id).attempted;
+    let attempted = || fleet_state.total_outcomes(&latest.id).attempted;
     let all = if latest.rollout.was_completed {
-        let running = health.current_versions(&latest.product).filter(|(runs, _)| *runs == Some(&latest.id)).map(|it| it.1).sum();
-        let queued = health.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len() as u64);
+        let running =
+            fleet_state.current_versions(&latest.product).filter(|(runs, _)| *runs == Some(&latest.id)).map(|it| it.1).sum();
+        let queued = fleet_state.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len() as u64);
         let holders = holders(catalog, &hold_id(&latest.product, &latest.cohort)).map_or(0, |all| all.len() as u64);
         all.min(attempted().max(running) + if latest.rollout.revert_to.is_some() { 0 } else { queued + holders })
     } else {
@@ -187,53 +188,53 @@ fn store(hold: &HoldId, latest: &Release, limit: MaxUnavailable, devices: BTreeS
 }
 
 /// The holders that will not free their slots by themselves, and the number of all holders.
-fn down<'c>(catalog: &'c Catalog, health: &Health, latest: &Release, now: Timestamp) -> (Vec<&'c DeviceKey>, usize) {
+fn down<'c>(catalog: &'c Catalog, fleet_state: &FleetState, latest: &Release, now: Timestamp) -> (Vec<&'c DeviceKey>, usize) {
     let all = holders(catalog, &hold_id(&latest.product, &latest.cohort));
-    let is_down = |key: &&DeviceKey| Holder::of(catalog, health, latest, key, now, now) == Holder::Down(None);
+    let is_down = |key: &&DeviceKey| Holder::of(catalog, fleet_state, latest, key, now, now) == Holder::Down(None);
     (all.into_iter().flatten().filter(is_down).collect(), all.map_or(0, BTreeSet::len))
 }
 
 /// Whether devices that are down hold all slots of the release's cohort.
-pub(crate) fn is_stuck(catalog: &Catalog, health: &Health, release: &Release, now: Timestamp) -> bool {
+pub(crate) fn is_stuck(catalog: &Catalog, fleet_state: &FleetState, release: &Release, now: Timestamp) -> bool {
     let latest = tidegate_model::continuous::latest(catalog, release);
-    let (down, holders) = down(catalog, health, latest, now);
+    let (down, holders) = down(catalog, fleet_state, latest, now);
     holders > 0 && down.len() == holders
 }
 
 /// When the next holder of the release's cohort will be down, unless it reports.
-pub(crate) fn next_down_at(catalog: &Catalog, health: &Health, release: &Release, now: Timestamp) -> Option<Timestamp> {
+pub(crate) fn next_down_at(catalog: &Catalog, fleet_state: &FleetState, release: &Release, now: Timestamp) -> Option<Timestamp> {
     let latest = tidegate_model::continuous::latest(catalog, release);
     let all = limit(catalog, latest).and_then(|_| holders(catalog, &hold_id(&latest.product, &latest.cohort)))?;
     let silent_at =
-        |key| if let Holder::Updating(at) = Holder::of(catalog, health, latest, key, now, now) { Some(at) } else { None };
+        |key| if let Holder::Updating(at) = Holder::of(catalog, fleet_state, latest, key, now, now) { Some(at) } else { None };
     all.iter().filter_map(silent_at).min()
 }
 
 /// Whether all slots are held by devices that went down on their way back from `bad`.
-pub(crate) fn is_stuck_going_back(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
+pub(crate) fn is_stuck_going_back(catalog: &Catalog, fleet_state: &FleetState, bad: &Release, now: Timestamp) -> bool {
     let Some(holders) = holders(catalog, &hold_id(&bad.product, &bad.cohort)) else { return false };
-    let was_sent_back = |key| health.device(&bad.product, key).is_some_and(|seen| seen.offered == bad.rollout.revert_to);
-    holders.iter().all(was_sent_back) && is_stuck(catalog, health, bad, now)
+    let was_sent_back = |key| fleet_state.device(&bad.product, key).is_some_and(|seen| seen.offered == bad.rollout.revert_to);
+    holders.iter().all(was_sent_back) && is_stuck(catalog, fleet_state, bad, now)
 }
 
 /// The hold with the slots, if the release limits its cohort and devices wait behind others that are down.
-pub(crate) fn stuck_hold(catalog: &Catalog, health: &Health, latest: &Release, now: Timestamp) -> Option<HoldId> {
-    limit(catalog, latest).and(health.queued(&latest.product, latest.cohort.as_str()))?;
-    is_stuck(catalog, health, latest, now).then(|| hold_id(&latest.product, &latest.cohort))
+pub(crate) fn stuck_hold(catalog: &Catalog, fleet_state: &FleetState, latest: &Release, now: Timestamp) -> Option<HoldId> {
+    limit(catalog, latest).and(fleet_state.queued(&latest.product, latest.cohort.as_str()))?;
+    is_stuck(catalog, fleet_state, latest, now).then(|| hold_id(&latest.product, &latest.cohort))
 }
 
 /// The slots of the cohort in one line, if the release limits it.
 pub(crate) fn describe(
     catalog: &Catalog,
-    health: &Health,
+    fleet_state: &FleetState,
     ledgers: &Ledgers,
     latest: &Release,
     now: Timestamp,
 ) -> Option<String> {
     let limit = limit(catalog, latest)?;
-    let slots = limit.of(devices(catalog, health, ledgers, latest));
-    let (down, holders) = down(catalog, health, latest, now);
-    let queued = health.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len());
+    let slots = limit.of(devices(catalog, fleet_state, ledgers, latest));
+    let (down, holders) = down(catalog, fleet_state, latest, now);
+    let queued = fleet_state.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len());
     let mut line = format!("max_unavailable {limit}: {} of {slots} updating, {queued} queued", holders - down.len());
     if !down.is_empty() {
         let names: Vec<_> = down.iter().take(NAMES_MAX).map(|key| key.as_str()).collect();

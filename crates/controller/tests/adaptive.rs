@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidegate_controller::EventKind::{self, Crashed, Deferred, Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
-use tidegate_controller::{Event, count_outcomes};
+use tidegate_controller::count_outcomes;
+use tidegate_fleet::Event;
+use tidegate_fleet::EventKind::{self, Crashed, Deferred, Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{Basis, Exposure, Gate, Policy, Proven, SequentialTest, Span, Verb};
 
@@ -271,7 +272,7 @@ fn status_and_outcomes_count_silent_and_crashing_devices_as_the_gate_does() {
     );
     let stage = runner.at(HOUR).expect("r1", PAUSED).explain("r1").stages[0].outcomes;
     assert_eq!((stage.succeeded, stage.failed, stage.running), (2, 5, 0));
-    let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
+    let outcomes = count_outcomes(runner.state.catalog(), &runner.fleet_state, &release_id("r1"), None, runner.now).unwrap();
     let counts = &outcomes.counts[0];
     assert_eq!((counts.succeeded, counts.failed, counts.silent), (2, 2, 3));
 }
@@ -280,7 +281,7 @@ fn status_and_outcomes_count_silent_and_crashing_devices_as_the_gate_does() {
 fn outcomes_count_single_crashes_as_failures_once_they_have_failed_the_gate() {
     let mut runner = with_fleet(policy(Exposure::All, &gate()), 10);
     let failed = |runner: &Runner| {
-        let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
+        let outcomes = count_outcomes(runner.state.catalog(), &runner.fleet_state, &release_id("r1"), None, runner.now).unwrap();
         outcomes.counts.iter().map(|counts| counts.failed).sum::<u64>()
     };
     runner.reported(0..10, "r1", Succeeded).reported(0..1, "r1", Crashed);

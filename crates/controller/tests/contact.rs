@@ -1,8 +1,9 @@
 //! Checks as evidence under the built-in policy.
 
-use tidegate_controller::EventKind::{self, Deferred, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
-use tidegate_controller::health::rows::HealthRow;
-use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
+use tidegate_controller::count_outcomes;
+use tidegate_fleet::EventKind::{self, Deferred, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_fleet::rows::FleetRow;
+use tidegate_fleet::{CheckTiming, FleetState, Sighting};
 use tidegate_model::cadence::{Cadence, LocalCadence};
 use tidegate_model::{HeldCause, Span, Spec};
 
@@ -33,8 +34,8 @@ fn the_estimated_finish_stays_within_an_eighth_of_the_duration() {
         let (mut fleet, mut estimates) = (Fleet::continuous(size).polling().introduced(), Vec::new());
         while !fleet.runner.release("r1").rollout.was_completed {
             assert!(fleet.secs < 24 * HOUR, "{}", fleet.status());
-            let Runner { controller, state, health, now, .. } = &mut fleet.runner;
-            let remaining = controller.counters(state, health, &[release_id("r1")], *now)[&release_id("r1")].remaining;
+            let Runner { controller, state, fleet_state, now, .. } = &mut fleet.runner;
+            let remaining = controller.counters(state, fleet_state, &[release_id("r1")], *now)[&release_id("r1")].remaining;
             estimates.extend(remaining.map(|remaining| fleet.secs + remaining.as_millis() / 1_000));
             fleet.play_steps(1, |_| SUCCEEDS);
         }
@@ -94,8 +95,8 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
             "{named}"
         );
         assert!(named.ends_with("after they had reported success"), "{named}");
-        let Runner { state, health, now, .. } = &fleet.runner;
-        let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
+        let Runner { state, fleet_state, now, .. } = &fleet.runner;
+        let outcomes = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
     }
 }
@@ -108,8 +109,8 @@ fn the_canaries_of_a_fleet_that_has_just_connected_must_check_like_the_others() 
         fleet.play(12, |_| IS_CUT_OFF);
         assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)), "{}", fleet.status());
         assert!(fleet.status().contains(&format!("{canaries} missing")) && fleet.status().contains("missing or silent devices"));
-        let Runner { state, health, now, .. } = &fleet.runner;
-        let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
+        let Runner { state, fleet_state, now, .. } = &fleet.runner;
+        let outcomes = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
         let mut fleet = fresh();
         (0..20).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None));
@@ -183,8 +184,8 @@ fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
     const IS_BRICKED: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
     let mut fleet = Fleet::learning(60);
     assert!(fleet.play(3, |_| IS_BRICKED).status().contains("10 missing"), "{}", fleet.status());
-    let Runner { state, health, now, .. } = &fleet.runner;
-    let counts = &count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts[0];
+    let Runner { state, fleet_state, now, .. } = &fleet.runner;
+    let counts = &count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap().counts[0];
     assert_eq!((counts.installing, counts.silent), (0, 10));
 }
 
@@ -407,7 +408,7 @@ fn a_check_that_is_logged_behind_the_success_proves_nothing() {
         let (attributes, tags, runs, offered) = ([].into(), [].into(), Some(release_id("r0")), Some(release_id("r1")));
         let timing = Some(CheckTiming { at: after(0), interval: None });
         let late = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing };
-        fleet.runner.health.record_sighting(&late, after(0));
+        fleet.runner.fleet_state.record_sighting(&late, after(0));
     }
     fleet.runner.settle();
     let status = format!("{:?}", fleet.runner.at(4 * HOUR).explain("r1"));
@@ -442,8 +443,8 @@ fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return()
     assert!(message.contains("stopped checking after the release worked on them, and 0 of"), "{message}");
     assert!(message.contains("succeeded at first") && !message.contains("healthy"), "{message}");
     assert!(fleet.status().contains("missing or silent devices include d"), "{}", fleet.status());
-    let Runner { state, health, now, .. } = &fleet.runner;
-    let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts;
+    let Runner { state, fleet_state, now, .. } = &fleet.runner;
+    let outcomes = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap().counts;
     assert!(outcomes.iter().map(|counts| counts.silent).sum::<u64>() >= 3, "{outcomes:?}");
     fleet.play(16, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
 }
@@ -548,8 +549,8 @@ fn the_gaps_between_logged_checks_correct_a_node_that_answers_only_some() {
             (fleet.secs, fleet.interval) = (step * STEP, if step == 0 { 8 * STEP } else { measured });
             fleet.check(0, false);
         }
-        let usual = |row| if let HealthRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None };
-        assert_eq!((fleet.runner.health.rows().find_map(usual), fleet.logged_checks), (Some(Span::from_secs(2 * STEP)), 3));
+        let usual = |row| if let FleetRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None };
+        assert_eq!((fleet.runner.fleet_state.rows().find_map(usual), fleet.logged_checks), (Some(Span::from_secs(2 * STEP)), 3));
     }
 }
 
@@ -558,13 +559,13 @@ fn a_longer_measured_interval_does_not_end_a_hold() {
     let mut fleet = Fleet::learning(100);
     fleet.play(4, |turn| if turn < 2 { SUCCEEDS } else { &[(0, Act::Report(Downloading))] });
     assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
-    let Runner { state, health, now, controller, .. } = &mut fleet.runner;
+    let Runner { state, fleet_state, now, controller, .. } = &mut fleet.runner;
     for device in 0..100 {
-        let known = health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        let known = fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
         let timing = Some(CheckTiming { at: *now, interval: Some(Span::from_secs(9 * HOUR)) });
-        health.record_sighting(&Sighting { timing, tags: ["back".to_owned()].into(), ..known }, *now);
+        fleet_state.record_sighting(&Sighting { timing, tags: ["back".to_owned()].into(), ..known }, *now);
     }
-    assert!(controller.explain(state, health, &release_id("r1"), *now).unwrap().held.is_some());
+    assert!(controller.explain(state, fleet_state, &release_id("r1"), *now).unwrap().held.is_some());
 }
 
 #[test]
@@ -582,16 +583,16 @@ fn a_long_gap_counts_at_once_and_is_forgotten_gradually() {
 #[test]
 fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
     let learned = |interval: Option<Span>, releases: [&str; 4]| {
-        let mut health = Health::new();
+        let mut fleet_state = FleetState::new();
         for (day, release) in (0..).zip(releases) {
             let (at, runs) = (after(day * 24 * HOUR), Some(release_id(release)));
             let (device, timing) = (key("d1"), Some(CheckTiming { at, interval }));
-            health.record_sighting(
+            fleet_state.record_sighting(
                 &Sighting { product: os(), device, attributes: [].into(), tags: [].into(), runs, offered: None, timing },
                 at,
             );
         }
-        health.rows().find_map(|row| if let HealthRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None })
+        fleet_state.rows().find_map(|row| if let FleetRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None })
     };
     assert_eq!(learned(None, ["r0"; 4]), Some(Span::from_days(1)));
     assert_eq!([learned(Some(Span::ZERO), ["r0"; 4]), learned(None, ["r0", "r1", "r2", "r3"])], [None; 2]);
@@ -599,17 +600,17 @@ fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
 
 #[test]
 fn a_device_that_ignores_its_offer_becomes_regular_and_its_retries_change_no_interval() {
-    let mut health = Health::new();
+    let mut fleet_state = FleetState::new();
     for (secs, interval) in (0..4).map(|day| (day * 24 * HOUR, None)).chain([(73 * HOUR, Some(Span::from_secs(30)))]) {
         let (at, runs, offered) = (after(secs), Some(release_id("r0")), Some(release_id("r1")));
         let (device, timing) = (key("d1"), Some(CheckTiming { at, interval }));
-        health.record_sighting(
+        fleet_state.record_sighting(
             &Sighting { product: os(), device, attributes: [].into(), tags: [].into(), runs, offered, timing },
             at,
         );
     }
     let usual =
-        health.rows().find_map(|row| if let HealthRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None });
+        fleet_state.rows().find_map(|row| if let FleetRow::Seen(_, _, seen) = row { seen.checks?.cadence.usual() } else { None });
     assert_eq!(usual, Some(Span::from_days(1)));
 }
 
@@ -659,7 +660,7 @@ fn the_check_that_got_a_revert_does_not_undo_it_if_its_node_is_slightly_ahead() 
             offered: Some(release_id("r0")),
             timing: Some(CheckTiming { at: after(HOUR).plus(Span::from_millis(later_ms)), interval: None }),
         };
-        runner.health.record_sighting(&sighting, after(HOUR + 6));
-        assert_eq!(runner.health.running_release(&os(), &key("d0")), Some(release_id(runs)), "{later_ms}");
+        runner.fleet_state.record_sighting(&sighting, after(HOUR + 6));
+        assert_eq!(runner.fleet_state.running_release(&os(), &key("d0")), Some(release_id(runs)), "{later_ms}");
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{self, Crashed, Rebooting, RolledBackLocally, Succeeded};
-use tidegate_controller::Sighting;
 use tidegate_controller::status::{Cause, Statuses};
+use tidegate_fleet::EventKind::{self, Crashed, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_fleet::Sighting;
 use tidegate_machine::Code;
 use tidegate_machine::limits::OVERTAKEN_MAX;
 use tidegate_machine::rollback::{self, Target};
@@ -235,8 +235,9 @@ fn after_completion_only_a_check_that_follows_an_offer_implies_a_success() {
     let mut runner = completed(continuous("r1", |_| {}), 5);
     runner.offers(5..6, &[], Some("r1")).sees(6..7, &[]);
     let implies = |device: &str| {
-        let mut check = Sighting { runs: Some(release_id("r1")), ..runner.health.last_sighting(&os(), &key(device)).unwrap() };
-        runner.health.reconcile(runner.state.catalog(), &mut check, Some(runner.now), runner.now).map(|event| event.kind)
+        let mut check =
+            Sighting { runs: Some(release_id("r1")), ..runner.fleet_state.last_sighting(&os(), &key(device)).unwrap() };
+        runner.fleet_state.reconcile(runner.state.catalog(), &mut check, Some(runner.now), runner.now).map(|event| event.kind)
     };
     assert_eq!(["d5", "d6"].map(implies), [Some(Succeeded), None]);
 }
@@ -264,7 +265,7 @@ fn devices_that_crash_after_going_back_halt_the_rollback_whatever_gate_the_targe
         let rollback = Rollback { release, to, others: vec![], acknowledge: false, reason: None };
         runner.propose("anonymous", Command::Rollback(rollback)).unwrap();
         wait(&mut runner, 60).reported(0..40, "r1", Succeeded).reported(0..40, "r1", Crashed).reported(0..40, "r1", Crashed);
-        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
         let status = statuses.of(runner.release("r2"), None);
         assert!(status.has(Cause::RollbackFailed) && status.has(Cause::RollbackIncomplete), "{is_continuous}: {status}");
         runner.expect("r1", "Completed all -");
@@ -283,7 +284,7 @@ fn a_rollback_whose_target_has_failed_late_points_further_back() {
 fn late_failures_of_a_release_without_a_continuous_gate_only_alert() {
     let mut runner = completed(continuous("r1", |gate| gate.continuous = false), 40);
     let command = |runner: &Runner| {
-        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
         let status = statuses.of(runner.release("r1"), None);
         assert!(status.is_offered());
         status.has(Cause::Failing).then(|| status.command().unwrap())
@@ -309,7 +310,7 @@ fn stacked(releases: u8) -> Runner {
 fn stacked_releases_that_all_brick_devices_take_two_more_each() {
     let (mut runner, mut bricked) = (stacked(4), BTreeSet::new());
     assert_eq!(rosters(&runner), [10, 2, 2, 2]);
-    let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r4"), runner.now).unwrap();
+    let progress = runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r4"), runner.now).unwrap();
     assert!(progress.waits.iter().any(|line| line.contains("until it or r3 has a proven device")), "{progress:?}");
     for id in ["r1", "r2", "r3", "r4"].repeat(4) {
         install(&mut runner, id, &mut bricked, Rebooting);
@@ -376,7 +377,7 @@ fn stacked_releases_share_the_canaries_of_a_slice_that_neither_has_proven() {
     assert_eq!(boxers_on(2, "r2"), 2);
     runner.offered(100, "r2").range(50..).for_each(|boxer| _ = runner.reports(*boxer, "r2", Rebooting, ""));
     wait(&mut runner, HOUR + 60).sees(50..100, &[("model", "boxer")]);
-    let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r2"), runner.now).unwrap();
+    let progress = runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r2"), runner.now).unwrap();
     assert!(progress.waits.iter().any(|line| line.starts_with("model boxer: only 2 devices")), "{progress:?}");
 }
 

@@ -1,7 +1,7 @@
 //! Crashes that begin long after the update, under the built-in policy. Time passes in steps of a quarter of a bake.
 
-use tidegate_controller::EventKind::{Crashed, Succeeded};
-use tidegate_controller::Sighting;
+use tidegate_fleet::EventKind::{Crashed, Succeeded};
+use tidegate_fleet::Sighting;
 use tidegate_model::{RolloutState, Salt};
 
 use crate::adaptive::built_in;
@@ -31,7 +31,7 @@ impl Fleet {
         let (attributes, tags) = ([("region".to_owned(), format!("r{}", device % REGIONS))].into(), [].into());
         let (runs, offered) = (Some(release_id("r0")), offered.map(release_id));
         let check = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
-        self.runner.health.record_sighting(&check, self.runner.now);
+        self.runner.fleet_state.record_sighting(&check, self.runner.now);
     }
 
     fn deploy(&mut self) -> &mut Self {

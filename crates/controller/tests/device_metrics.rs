@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::EventKind::Succeeded;
-use tidegate_controller::{CheckTiming, Sighting};
+use tidegate_fleet::EventKind::Succeeded;
+use tidegate_fleet::{CheckTiming, Sighting};
 use tidegate_model::{MetricLimit, RolloutState, Span, Spec, metrics};
 
 use crate::adaptive::{built_in, with_fleet};
@@ -46,9 +46,9 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
                 offered: (age.is_none() && offered.contains(&device)).then(|| release_id("r1")),
                 timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(HOUR / 2)) }),
             };
-            if runner.health.is_informative(runner.state.catalog(), &sighting, runner.now, u64::MAX) {
+            if tidegate_controller::is_informative(&runner.fleet_state, runner.state.catalog(), &sighting, runner.now, u64::MAX) {
                 *logged += usize::from(age.is_some());
-                runner.health.record_sighting(&sighting, runner.now);
+                runner.fleet_state.record_sighting(&sighting, runner.now);
             }
             if sighting.offered.is_some() {
                 runner.notes(device, "r1", Succeeded, "");
@@ -151,7 +151,7 @@ fn the_check_that_got_the_offer_is_the_baseline_also_if_the_success_is_logged_be
                 offered: runs.is_none().then(|| release_id("r1")),
                 timing: Some(CheckTiming { at: runner.now, interval: None }),
             };
-            runner.health.record_sighting(&sighting, runner.now);
+            runner.fleet_state.record_sighting(&sighting, runner.now);
         };
         runner.notes(canary, "r1", Succeeded, "");
         check(&mut runner, None, first);

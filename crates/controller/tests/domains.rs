@@ -1,6 +1,6 @@
 //! Domains: which cells open, in which order, and what keeps them closed.
 
-use tidegate_controller::EventKind::{Failed, Succeeded};
+use tidegate_fleet::EventKind::{Failed, Succeeded};
 use tidegate_model::{DomainOrder, Domains, ExclusionScope, Exposure, Gate, Policy, Span, Spec, Verb};
 
 use crate::support::{HOUR, PUBLISH, Runner, domains, exclusion, stage, staged};

@@ -1,9 +1,9 @@
 //! Evidence: serialization round trips, implied events and version counts.
 
 use proptest::prelude::*;
-use tidegate_controller::health::rows::HealthRow;
-use tidegate_controller::{
-    Attribution, DeviceFilter, Event, EventKind, Finished, Health, ReleaseFinder, ReportedRelease, Sighting, count_versions,
+use tidegate_fleet::rows::FleetRow;
+use tidegate_fleet::{
+    Attribution, DeviceFilter, Event, EventKind, Finished, FleetState, ReleaseFinder, ReportedRelease, Sighting, count_versions,
     known_devices,
 };
 use tidegate_model::{Cohort, Gate, Outcomes, ReleaseId, ReleaseSpec, Span, Spec, Timestamp};
@@ -12,20 +12,20 @@ use crate::support::{
     Runner, Store, WITHDRAW, after, canary, cohort, device, event, key, of_env, os, product, release, release_id,
 };
 
-fn rows(health: &Health) -> Vec<HealthRow> {
-    health.rows().collect()
+fn rows(fleet_state: &FleetState) -> Vec<FleetRow> {
+    fleet_state.rows().collect()
 }
 
-pub fn restored(health: &Health) -> Health {
-    let mut restored = Health::new();
-    rows(health).into_iter().for_each(|row| restored.restore(row).unwrap());
+pub fn restored(fleet_state: &FleetState) -> FleetState {
+    let mut restored = FleetState::new();
+    rows(fleet_state).into_iter().for_each(|row| restored.restore(row).unwrap());
     restored
 }
 
 /// A device report: event id, device, release, kind, code, and whether it is a check instead.
 type Report = (usize, usize, usize, usize, usize, bool);
 
-fn report(runner: &Runner, health: &mut Health, (id, device, release, kind, code, is_check): Report, secs: u64) {
+fn report(runner: &Runner, fleet_state: &mut FleetState, (id, device, release, kind, code, is_check): Report, secs: u64) {
     let (at, device) = (after(secs), format!("d{device}"));
     if is_check {
         let attributes = [("region".to_owned(), format!("r{code}"))].into();
@@ -38,11 +38,11 @@ fn report(runner: &Runner, health: &mut Health, (id, device, release, kind, code
             offered: None,
             timing: None,
         };
-        return health.record_sighting(&sighting, at);
+        return fleet_state.record_sighting(&sighting, at);
     }
     let reported = event(&format!("e{id}"), &device, &format!("r{release}"), EventKind::ALL[kind], at);
     let reported = Event { code: ["", "wifi", "modem"][code].to_owned(), ..reported };
-    health.ingest(runner.state.catalog(), &reported, at);
+    tidegate_controller::ingest(fleet_state, runner.state.catalog(), &reported, at);
 }
 
 proptest! {
@@ -51,15 +51,15 @@ proptest! {
         steps in prop::collection::vec(((0..60_usize, 0..8_usize, 0..3_usize, 0..9_usize, 0..3_usize, any::<bool>()), 0..12_u8), 1..80),
     ) {
         let runner = Runner::with(canary("r1", Gate::default()));
-        let (mut plain, mut stored, mut store, mut snapshots) = (Health::new(), Health::new(), Store::default(), Vec::new());
+        let (mut plain, mut stored, mut store, mut snapshots) = (FleetState::new(), FleetState::new(), Store::default(), Vec::new());
         for (day, (what, action)) in (0..).zip(steps) {
-            for health in [&mut plain, &mut stored] {
-                report(&runner, health, what, day * 86_400);
+            for fleet_state in [&mut plain, &mut stored] {
+                report(&runner, fleet_state, what, day * 86_400);
                 match action {
-                    0 => health.forget(&[Finished { release: release_id("r1"), is_deleted: what.5 }]),
-                    1 => health.clear(&os(), &key(&format!("d{}", what.1)), &runner.release("r1").bundle),
-                    2 | 3 => health.remove_devices(&os(), &[key(&format!("d{}", what.0 % 8))], None, after(day * 86_400)),
-                    4 if what.0 < 10 => health.remove_product(&os()),
+                    0 => fleet_state.forget(&[Finished { release: release_id("r1"), is_deleted: what.5 }]),
+                    1 => fleet_state.clear(&os(), &key(&format!("d{}", what.1)), &runner.release("r1").bundle),
+                    2 | 3 => fleet_state.remove_devices(&os(), &[key(&format!("d{}", what.0 % 8))], None, after(day * 86_400)),
+                    4 if what.0 < 10 => fleet_state.remove_product(&os()),
                     _ => {}
                 }
             }
@@ -69,11 +69,11 @@ proptest! {
                 let reopened = store.reopen(&stored);
                 prop_assert_eq!(reopened.counters(), stored.counters());
                 stored = if what.5 { reopened } else { stored };
-                let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(..) | HealthRow::Seen(..) | HealthRow::Trial(..));
+                let is_large = |row: &&FleetRow| matches!(row, FleetRow::Id(..) | FleetRow::Seen(..) | FleetRow::Attempt(..));
                 prop_assert_eq!((stored.unstored_bytes(), store.compact(&stored)), (0, rows(&plain).iter().filter(is_large).count()));
             }
             prop_assert_eq!(stored.ids_remembered(), plain.ids_remembered());
-            let derived = |health: &Health| (health.usage(&os()), health.digest());
+            let derived = |fleet_state: &FleetState| (fleet_state.usage(&os()), fleet_state.digest());
             prop_assert_eq!(derived(&stored), derived(&restored(&plain)));
             snapshots.push((stored.clone(), rows(&plain)));
         }
@@ -89,20 +89,20 @@ proptest! {
     ) {
         let runner = Runner::with(canary("r1", Gate::default()));
         let cut = cut.index(reports.len());
-        let (mut health, mut other) = (Health::new(), Health::new());
+        let (mut fleet_state, mut other) = (FleetState::new(), FleetState::new());
         for (number, what) in reports.into_iter().enumerate() {
             if number == cut {
-                other = restored(&health);
-                prop_assert_eq!(rows(&other), rows(&health));
+                other = restored(&fleet_state);
+                prop_assert_eq!(rows(&other), rows(&fleet_state));
             }
-            report(&runner, &mut health, what, number as u64);
+            report(&runner, &mut fleet_state, what, number as u64);
             if number >= cut {
                 report(&runner, &mut other, what, number as u64);
             }
         }
-        prop_assert_eq!(rows(&other), rows(&health));
-        let failed_trials = |health: &Health| tidegate_controller::Controller::default().due(&runner.state, health, after(100));
-        prop_assert_eq!(failed_trials(&other), failed_trials(&health));
+        prop_assert_eq!(rows(&other), rows(&fleet_state));
+        let failed_attempts = |fleet_state: &FleetState| tidegate_controller::Controller::default().due(&runner.state, fleet_state, after(100));
+        prop_assert_eq!(failed_attempts(&other), failed_attempts(&fleet_state));
     }
 }
 
@@ -113,20 +113,20 @@ fn attribution_is_fixed_at_ingestion() {
     let failed = event("e", "d1", "r1", EventKind::Failed, runner.now);
     let about = Attribution::of(runner.state.catalog(), &failed, runner.now);
     assert_eq!(about.as_ref().and_then(|about| about.stage), Some(0));
-    let mut elsewhere = Health::new();
+    let mut elsewhere = FleetState::new();
     elsewhere.record(&failed, about.as_ref(), runner.now);
     runner.take_in(&failed);
-    assert_eq!(rows(&elsewhere), rows(&runner.health));
+    assert_eq!(rows(&elsewhere), rows(&runner.fleet_state));
 }
 
 #[test]
 fn a_row_about_a_release_that_has_none_is_refused() {
     let runner = Runner::with(canary("r1", Gate::default()));
-    let mut health = Health::new();
-    report(&runner, &mut health, (1, 1, 1, 5, 1, false), 1);
-    let orphans = rows(&health).into_iter().filter(|row| matches!(row, HealthRow::Trial(..) | HealthRow::Code(..)));
+    let mut fleet_state = FleetState::new();
+    report(&runner, &mut fleet_state, (1, 1, 1, 5, 1, false), 1);
+    let orphans = rows(&fleet_state).into_iter().filter(|row| matches!(row, FleetRow::Attempt(..) | FleetRow::Code(..)));
     for row in orphans {
-        let refused = Health::new().restore(row).unwrap_err();
+        let refused = FleetState::new().restore(row).unwrap_err();
         assert_eq!(refused, "a row refers to release r1 before its release row");
     }
 }
@@ -138,12 +138,12 @@ fn version_history_is_hourly() {
     runner.sees(0..4, &[]);
     runner.at(2 * 3_600).reported(0..3, "r1", EventKind::Succeeded);
     let reported = |since: Timestamp| -> Vec<(Option<ReleaseId>, u64)> {
-        let past = runner.health.past_versions(&os(), since);
+        let past = runner.fleet_state.past_versions(&os(), since);
         past.into_iter().map(|change| (change.runs, change.devices)).collect()
     };
     assert_eq!(reported(began), [(None, 4), (None, 1), (Some(release_id("r1")), 3)]);
     assert_eq!(reported(runner.now.plus(Span::from_secs(3_600))), [(None, 1), (Some(release_id("r1")), 3)]);
-    assert_eq!(tidegate_controller::Health::new().past_versions(&os(), began), []);
+    assert_eq!(tidegate_fleet::FleetState::new().past_versions(&os(), began), []);
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn version_counts_follow_the_latest_reports() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
     runner.sees(0..4, &[("region", "eu")]).sees(4..6, &[("region", "us")]).reported(0..3, "r1", EventKind::Succeeded);
     runner.apply(vec![Spec::Device(device("new", None, &[("region", "us")]))]);
-    let counted = |attribute| count_versions(runner.state.catalog(), &runner.health, &product(), attribute);
+    let counted = |attribute| count_versions(runner.state.catalog(), &runner.fleet_state, &product(), attribute);
     let by_region = counted(Some("region"));
     let of = |release: Option<&str>, region: &str| by_region.get(&(release.map(release_id), region.to_owned())).copied();
     assert_eq!((of(Some("r1"), "eu"), of(None, "eu"), of(None, "us")), (Some(3), Some(1), Some(3)));
@@ -167,7 +167,7 @@ fn known_devices_are_listed_in_order_and_from_any_one_on() {
     let product = product();
     let listed = |last: Option<&str>, filter: &DeviceFilter| -> Vec<String> {
         let last = last.map(key);
-        let scanned = known_devices(runner.state.catalog(), &runner.health, &product, last.as_ref(), filter);
+        let scanned = known_devices(runner.state.catalog(), &runner.fleet_state, &product, last.as_ref(), filter);
         scanned.filter_map(|scanned| Some(scanned.device?.key.to_string())).collect()
     };
     assert_eq!(listed(None, &DeviceFilter::default()), ["a", "d0", "d1", "d2", "d3"]);
@@ -185,16 +185,16 @@ fn totals_survive_the_eviction_of_attempts() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
     runner.sees(0..9, &[]).reported(0..5, "r1", EventKind::Succeeded).reported(3..4, "r1", EventKind::RolledBackLocally);
     runner.reported(5..6, "r1", EventKind::Installing).reported(6..7, "r1", EventKind::Offered);
-    let outcomes = runner.health.outcomes(&release_id("r1"));
+    let outcomes = runner.fleet_state.outcomes(&release_id("r1"));
     let sum = |of: fn(&Outcomes) -> u64| outcomes.values().map(of).sum::<u64>();
     assert_eq!((sum(|of| of.attempted), sum(|of| of.succeeded), sum(|of| of.running)), (6, 4, 1));
     assert_eq!((sum(|of| of.failed), sum(|of| of.rolled_back)), (1, 1));
     runner.act("r1", WITHDRAW);
-    runner.health.remove_devices(&os(), &[key("d3")], None, runner.now);
-    assert_eq!(runner.health.outcomes(&release_id("r1")), outcomes);
-    runner.health.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
-    assert_eq!(runner.health.outcomes(&release_id("r1")), outcomes);
-    assert_eq!(restored(&runner.health).outcomes(&release_id("r1")), outcomes);
+    runner.fleet_state.remove_devices(&os(), &[key("d3")], None, runner.now);
+    assert_eq!(runner.fleet_state.outcomes(&release_id("r1")), outcomes);
+    runner.fleet_state.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
+    assert_eq!(runner.fleet_state.outcomes(&release_id("r1")), outcomes);
+    assert_eq!(restored(&runner.fleet_state).outcomes(&release_id("r1")), outcomes);
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn an_event_that_names_only_a_bundle_belongs_to_the_release_of_its_device() {
     let release_of = |device| {
         let named = event("e1", device, "r1", EventKind::Failed, runner.now);
         let event = Event { release: None, bundle: Some(release(1).bundle), ..named };
-        runner.health.attribute(runner.state.catalog(), &event, runner.now).unwrap().release
+        tidegate_controller::attribute(&runner.fleet_state, runner.state.catalog(), &event, runner.now).unwrap().release
     };
     assert_eq!(["d0", "d1", "d2"].map(release_of), ["eu", "us", "eu"].map(release_id));
 }

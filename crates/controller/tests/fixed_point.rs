@@ -2,7 +2,7 @@
 //! the times that `next_due` predicts.
 
 use proptest::prelude::*;
-use tidegate_controller::EventKind;
+use tidegate_fleet::EventKind;
 use tidegate_model::{
     Basis, Cohort, Device, DeviceState, Domains, ExclusionScope, Exposure, Gate, HoldKind, HoldScope, OnGateFail, Policy, Proven,
     Ramp, Selector, SequentialTest, Span, Spec, Stage, Trigger, Verb,

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::EventKind::{self, Succeeded};
-use tidegate_controller::{CheckTiming, Sighting, count_outcomes};
+use tidegate_controller::count_outcomes;
+use tidegate_fleet::EventKind::{self, Succeeded};
+use tidegate_fleet::{CheckTiming, Sighting};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{HeldCause, Policy, Product, Span, Spec};
 
@@ -158,8 +159,8 @@ impl Fleet {
         };
         let catalog = self.runner.state.catalog();
         let refresh = Tracking::refresh_age(Tracking::of(catalog, self.runner.release(self.release)), Span::from_days(7), now);
-        if self.runner.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {
-            self.runner.health.record_sighting(&sighting, now);
+        if tidegate_controller::is_informative(&self.runner.fleet_state, catalog, &sighting, now, refresh.as_millis()) {
+            self.runner.fleet_state.record_sighting(&sighting, now);
             self.logged_checks += 1;
         }
     }
@@ -169,8 +170,8 @@ impl Fleet {
     }
 
     pub fn succeeded_and_silent(&self) -> (u64, u64) {
-        let Runner { state, health, now, .. } = &self.runner;
-        let counts = count_outcomes(state.catalog(), health, &release_id(self.release), None, *now).unwrap().counts;
+        let Runner { state, fleet_state, now, .. } = &self.runner;
+        let counts = count_outcomes(state.catalog(), fleet_state, &release_id(self.release), None, *now).unwrap().counts;
         counts.iter().fold((0, 0), |sum, it| (sum.0 + it.succeeded, sum.1 + it.silent))
     }
 

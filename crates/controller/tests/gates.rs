@@ -1,8 +1,9 @@
 //! Gates: when a stage settles, passes, is inconclusive or fails.
 
 use proptest::prelude::*;
-use tidegate_controller::EventKind::{Downloading, Failed, RolledBackLocally, Succeeded};
-use tidegate_controller::{EventKind, IngestResult, Verdict};
+use tidegate_controller::Verdict;
+use tidegate_fleet::EventKind::{Downloading, Failed, RolledBackLocally, Succeeded};
+use tidegate_fleet::{EventKind, IngestResult};
 use tidegate_model::{Basis, Exposure, Gate, HoldKind, HoldScope, OnGateFail, Ramp, Span, Spec, StageState, Verb};
 
 use crate::support::{ADVANCE, HOUR, Runner, after, canary, event, percent, share, stage, staged};
@@ -321,7 +322,7 @@ proptest! {
             let at = at + if EventKind::ALL[*kind] == EventKind::RolledBackLocally { 1_000 } else { 0 };
             let at = tidegate_model::Timestamp::from_millis(after(at).as_millis() + i as i64);
             let code = ["", "c1", "c2"][i % 3].to_owned();
-            tidegate_controller::Event { code, ..event(&format!("e{i}"), &format!("d{device}"), "r1", EventKind::ALL[*kind], at) }
+            tidegate_fleet::Event { code, ..event(&format!("e{i}"), &format!("d{device}"), "r1", EventKind::ALL[*kind], at) }
         }).collect();
         let mut shuffled = events.clone();
         let mut dice = seed;
@@ -330,7 +331,7 @@ proptest! {
             shuffled.swap(i, (dice >> 33) as usize % (i + 1));
         }
         let repeated: Vec<_> = shuffled.iter().chain(&events).cloned().collect();
-        let see = |events: &[tidegate_controller::Event]| {
+        let see = |events: &[tidegate_fleet::Event]| {
             let mut runner = base.clone();
             for event in events {
                 runner.take_in(event);

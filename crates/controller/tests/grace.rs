@@ -1,7 +1,7 @@
 //! After the cluster took no reports, rollouts wait for devices to resend them.
 
-use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::Outage;
+use tidegate_fleet::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Gate, Span};
 
 use crate::adaptive::{built_in, take, with_fleet};
@@ -33,7 +33,7 @@ fn a_deadline_that_ends_in_an_outage_waits_for_the_longest_backoff_of_an_agent()
     for (length, grace) in [(20, 75), (240, 515), (HOUR, HOUR + 35)] {
         let (mut runner, end) = (installing(), HOUR - 10 + length);
         outage(&mut runner, HOUR - 10, end).at(end + grace - 1).expect("r1", RUNNING);
-        let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r1"), runner.now).unwrap();
+        let progress = runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r1"), runner.now).unwrap();
         assert_eq!(progress.counts.failed, 0);
         assert!(progress.waits[0].contains(&format!("until {}", after(end + grace))), "{:?}", progress.waits);
         runner.clone().reported(0..2, "r1", Succeeded).at(end + grace).expect("r1", RUNNING);

@@ -1,6 +1,6 @@
 //! A rollout that cannot progress says why.
 
-use tidegate_controller::EventKind::{Failed, Rebooting, Succeeded};
+use tidegate_fleet::EventKind::{Failed, Rebooting, Succeeded};
 use tidegate_model::{Exposure, Gate, HeldCause, HoldKind, HoldScope, HoldSpec, Proven, Span, Spec, Verb, Window};
 
 use crate::adaptive::{built_in, take, with_fleet};

@@ -1,6 +1,6 @@
 //! The controller's work depends on what has changed, not on the size of the fleet. [`Runner::due`] checks its results.
 
-use tidegate_controller::EventKind;
+use tidegate_fleet::EventKind;
 use tidegate_model::{Bundle, Cohort, Exposure, Gate, ReleaseSpec, Salt, Span, Spec};
 
 use crate::support::{HOUR, PUBLISH, Runner, after, canary, cohort, cohort_id, release, release_id, share, stage, staged};

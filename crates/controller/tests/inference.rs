@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::EventKind::{Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
-use tidegate_controller::health::rows::HealthRow;
-use tidegate_controller::{Event, IngestResult, Sighting, count_outcomes};
+use tidegate_controller::count_outcomes;
+use tidegate_fleet::EventKind::{Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_fleet::rows::FleetRow;
+use tidegate_fleet::{Event, IngestResult, Sighting};
 use tidegate_model::{Gate, Ppm, ReleaseId, Span, Timestamp, Verb};
 
 use crate::support::{HOUR, PUBLISH, Runner, after, canary, event, key, os, release_id};
@@ -28,7 +29,7 @@ fn check(runner: &Runner, runs: Option<&str>, checked_at: Option<u64>) -> (Sight
         offered,
         timing: None,
     };
-    let event = runner.health.reconcile(runner.state.catalog(), &mut sighting, checked_at.map(after), runner.now);
+    let event = runner.fleet_state.reconcile(runner.state.catalog(), &mut sighting, checked_at.map(after), runner.now);
     (sighting, event)
 }
 
@@ -47,11 +48,11 @@ fn a_check_from_the_previous_release_after_a_success_implies_a_rollback() {
 fn a_check_that_is_logged_behind_a_later_success_does_not_undo_it() {
     let mut runner = runner();
     let (mut sighting, _) = check(runner.at(5), Some("r0"), Some(4));
-    sighting.timing = Some(tidegate_controller::CheckTiming { at: after(4), interval: None });
+    sighting.timing = Some(tidegate_fleet::CheckTiming { at: after(4), interval: None });
     runner.reported(1..2, "r1", Succeeded);
-    runner.health.record_sighting(&sighting, runner.now);
+    runner.fleet_state.record_sighting(&sighting, runner.now);
     let catalog = runner.state.catalog();
-    let known = tidegate_controller::known_device(catalog, &runner.health, &catalog.products()[&os()].body, &key("d1"));
+    let known = tidegate_fleet::known_device(catalog, &runner.fleet_state, &catalog.products()[&os()].body, &key("d1"));
     assert_eq!(known.unwrap().runs, Some(release_id("r1")));
 }
 
@@ -64,16 +65,15 @@ fn offer(device: &str, runs: &str) -> Sighting {
         tags: BTreeSet::new(),
         runs: Some(release_id(runs)),
         offered: Some(release_id("r1")),
-        timing: Some(tidegate_controller::CheckTiming { at: after(4), interval: None }),
+        timing: Some(tidegate_fleet::CheckTiming { at: after(4), interval: None }),
     }
 }
 
 /// What a device runs and has updated from, and the previous release of its outcome.
 fn history(runner: &Runner, device: &str) -> [Option<ReleaseId>; 3] {
-    let is_own =
-        |row: HealthRow| if let HealthRow::Seen(_, own, seen) = row { (own == key(device)).then_some(seen) } else { None };
-    let seen = runner.health.rows().find_map(is_own).unwrap();
-    let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
+    let is_own = |row: FleetRow| if let FleetRow::Seen(_, own, seen) = row { (own == key(device)).then_some(seen) } else { None };
+    let seen = runner.fleet_state.rows().find_map(is_own).unwrap();
+    let outcomes = count_outcomes(runner.state.catalog(), &runner.fleet_state, &release_id("r1"), None, runner.now).unwrap();
     let [counts] = &outcomes.counts[..] else { panic!("{outcomes:?}") };
     [seen.runs, seen.history.previous, counts.before.clone()]
 }
@@ -86,16 +86,18 @@ fn the_previous_release_does_not_depend_on_whether_the_check_or_the_report_is_lo
             let [in_order, late, late_on_followers] =
                 [(false, true), (true, true), (true, false)].map(|(is_late, reconciles)| {
                     let mut runner = runner();
-                    runner.health.record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r2") }, runner.now);
+                    runner
+                        .fleet_state
+                        .record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r2") }, runner.now);
                     let log_check = |runner: &mut Runner| {
                         let mut sighting = offer(device, "r0");
                         if reconciles {
                             assert_eq!(
-                                runner.health.reconcile(runner.state.catalog(), &mut sighting, Some(after(4)), runner.now),
+                                runner.fleet_state.reconcile(runner.state.catalog(), &mut sighting, Some(after(4)), runner.now),
                                 None
                             );
                         }
-                        runner.health.record_sighting(&sighting, runner.now);
+                        runner.fleet_state.record_sighting(&sighting, runner.now);
                     };
                     runner.at(5);
                     if !is_late {
@@ -122,9 +124,9 @@ fn the_previous_release_does_not_depend_on_whether_the_check_or_the_report_is_lo
 #[test]
 fn an_offer_does_not_change_the_previous_release_of_an_older_attempt() {
     let mut runner = runner();
-    runner.health.record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r0") }, runner.now);
+    runner.fleet_state.record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r0") }, runner.now);
     runner.at(1).reported(1..2, "r1", Failed).at(5).reported(1..2, "r1", Downloading);
-    runner.health.record_sighting(&offer("d1", "r2"), runner.now);
+    runner.fleet_state.record_sighting(&offer("d1", "r2"), runner.now);
     assert_eq!(history(&runner, "d1")[2], Some(release_id("r0")));
 }
 
@@ -182,7 +184,7 @@ fn a_fallback_to_a_factory_version_is_found_whatever_the_device_is_offered() {
     for (version, offered, implied) in [("0.9", None, true), ("0.9", Some("r2"), true), ("9.9.0", None, false)] {
         let attributes = [("tidegate.version".to_owned(), version.to_owned())].into();
         let mut sighting = Sighting { attributes, offered: offered.map(release_id), ..check(&runner, None, None).0 };
-        let event = runner.health.reconcile(runner.state.catalog(), &mut sighting, Some(after(HOUR)), runner.now);
+        let event = runner.fleet_state.reconcile(runner.state.catalog(), &mut sighting, Some(after(HOUR)), runner.now);
         let expected = implied.then(|| (RolledBackLocally, Some(release_id("r1"))));
         assert_eq!(event.map(|event| (event.kind, event.release)), expected, "{version} {offered:?}");
     }
@@ -282,7 +284,7 @@ fn a_cleared_device_that_falls_back_again_has_rolled_back_again() {
             let event = check(&runner, Some("r0"), Some(start + 20)).1.unwrap();
             assert_eq!((event.kind, runner.take_in(&event)), (RolledBackLocally, IngestResult::Counted), "{start}");
             let bundle = runner.release("r1").bundle.clone();
-            runner.health.clear(&os(), &key("d1"), &bundle);
+            runner.fleet_state.clear(&os(), &key("d1"), &bundle);
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Gate analysis: sequential tests, silent devices, isolated and per-site failures, late failures, and `proven` exposure.
 
-use tidegate_controller::EventKind::{Installing, RolledBackLocally, Succeeded};
-use tidegate_controller::{EventKind, Verdict};
+use tidegate_controller::Verdict;
+use tidegate_fleet::EventKind;
+use tidegate_fleet::EventKind::{Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Exposure, Gate, HoldKind, Proven, Selector, SequentialTest, Span, Stage, StageState, Verb};
 
 use crate::support::{HOUR, Runner, canary, domains, share, stage, staged};

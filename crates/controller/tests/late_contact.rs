@@ -1,7 +1,7 @@
 //! Checks as evidence after the last stage: on a waitlist, and after completion.
 
-use tidegate_controller::EventKind::{Deferred, Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
+use tidegate_fleet::EventKind::{Deferred, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{HeldCause, Policy, RolloutState, Selector, Stage, StageState, Verb};
 
 use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
@@ -15,8 +15,11 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
     fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| SUCCEEDS).offered.len(), 70);
     let (runner, id) = (&mut fleet.runner, release_id("r1"));
-    let counters =
-        runner.controller.counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now).remove(&id).unwrap();
+    let counters = runner
+        .controller
+        .counters(&runner.state, &runner.fleet_state, std::slice::from_ref(&id), runner.now)
+        .remove(&id)
+        .unwrap();
     let statuses = Statuses::new(&runner.state, runner.now);
     for counters in [Some(&counters), None] {
         let status = statuses.of(runner.release("r1"), counters);
@@ -226,7 +229,7 @@ fn the_status_of_a_completed_release_names_a_first_failure() {
     let mut fleet = Fleet::continuous(20).introduced();
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     fleet.check(20, true);
-    fleet.runner.reports(20, "r1", tidegate_controller::EventKind::Failed, "");
+    fleet.runner.reports(20, "r1", tidegate_fleet::EventKind::Failed, "");
     assert!(fleet.status().contains("failed once and may retry: 1;"), "{}", fleet.status());
 }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{Crashed, Downloading, Failed, RolledBackLocally, Succeeded};
-use tidegate_controller::health::rows::HealthRow;
-use tidegate_controller::{ReleaseFinder, ReportedRelease, Sighting, count_outcomes};
+use tidegate_controller::count_outcomes;
+use tidegate_fleet::EventKind::{Crashed, Downloading, Failed, RolledBackLocally, Succeeded};
+use tidegate_fleet::rows::FleetRow;
+use tidegate_fleet::{ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_model::{Policy, RolloutState, Spec, Verb};
 
 use crate::adaptive::built_in;
@@ -37,7 +38,7 @@ impl Fleet {
             offered: offered.map(release_id),
             timing: None,
         };
-        self.runner.health.record_sighting(&sighting, self.runner.now);
+        self.runner.fleet_state.record_sighting(&sighting, self.runner.now);
     }
 
     fn deploy(&mut self, release: &'static str, learn: bool, verb: Verb) -> &mut Self {
@@ -52,9 +53,9 @@ impl Fleet {
     fn play(&mut self, fails: impl Fn(usize) -> bool, each: impl Fn(&mut Self, usize)) -> RolloutState {
         for _ in 0..40 {
             for device in self.runner.offered(DEVICES, self.release).into_iter().filter(|device| self.tried.insert(*device)) {
-                let known = self.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+                let known = self.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
                 self.runner
-                    .health
+                    .fleet_state
                     .record_sighting(&Sighting { offered: Some(release_id(self.release)), ..known }, self.runner.now);
                 self.runner.notes(device, self.release, if fails(device) { RolledBackLocally } else { Succeeded }, "");
                 self.updated.extend((!fails(device)).then_some(device));
@@ -137,8 +138,8 @@ fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_
 
         fleet.runner.act("r2", WITHDRAW);
         for device in fleet.tried.clone() {
-            let known = fleet.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-            fleet.runner.health.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, fleet.runner.now);
+            let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+            fleet.runner.fleet_state.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, fleet.runner.now);
         }
         fleet.runner.settle();
         assert!(fleet.status().contains(name), "after its devices were offered another release: {}", fleet.status());
@@ -152,12 +153,15 @@ fn successes_that_are_logged_before_their_offers_stay_in_their_slice() {
     fleet.deploy("r1", true, PUBLISH);
     let offered = fleet.runner.offered(DEVICES, "r1");
     for device in &offered {
-        let known = fleet.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
         fleet.runner.notes(*device, "r1", Succeeded, "");
-        fleet.runner.health.record_sighting(&Sighting { runs: None, offered: Some(release_id("r1")), ..known }, fleet.runner.now);
+        fleet
+            .runner
+            .fleet_state
+            .record_sighting(&Sighting { runs: None, offered: Some(release_id("r1")), ..known }, fleet.runner.now);
     }
     let skipped =
-        fleet.runner.health.rows().filter(|row| matches!(row, HealthRow::Seen(_, _, seen) if seen.history.skipped.is_some()));
+        fleet.runner.fleet_state.rows().filter(|row| matches!(row, FleetRow::Seen(_, _, seen) if seen.history.skipped.is_some()));
     assert_eq!((offered.len(), skipped.count()), (10, 0));
 }
 
@@ -200,9 +204,9 @@ fn a_fault_of_devices_that_skipped_an_offer_reaches_ten_of_them() {
 #[test]
 fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_named() {
     fn reports(fleet: &mut Fleet, device: usize, reported: ReportedRelease<'_>) {
-        let mut sighting = fleet.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        let mut sighting = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
         ReleaseFinder::new(fleet.runner.state.catalog()).resolve(reported, &mut sighting);
-        fleet.runner.health.record_sighting(&sighting, fleet.runner.now);
+        fleet.runner.fleet_state.record_sighting(&sighting, fleet.runner.now);
     }
     let checks_again = |fleet: &mut Fleet, device| {
         if fleet.updated.contains(&device) {
@@ -225,17 +229,18 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
     assert_eq!(fleet.play(is_rare, checks_again), RolloutState::Paused);
     assert!(fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10);
     assert!(fleet.status().contains("previous version 0.0.7: "), "{}", fleet.status());
-    let Runner { state, health, now, .. } = &fleet.runner;
-    let rows = count_outcomes(state.catalog(), health, &release_id("r1"), Some("tidegate.version"), *now).unwrap().counts;
+    let Runner { state, fleet_state, now, .. } = &fleet.runner;
+    let rows = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), Some("tidegate.version"), *now).unwrap().counts;
     let rows = BTreeSet::from_iter(rows.iter().map(|row| (row.value.as_str(), row.succeeded > 0)));
     assert_eq!(rows, [("0.0.7", false), ("0.0.8", true)].into());
     let product = &state.catalog().products()[&os()].body;
-    let versions = tidegate_controller::count_versions(state.catalog(), health, product, Some("tidegate.version"));
+    let versions = tidegate_fleet::count_versions(state.catalog(), fleet_state, product, Some("tidegate.version"));
     assert!(versions.keys().all(|(runs, version)| runs.is_some() == version.is_empty()), "{versions:?}");
     let mut later = fleet.runner.clone();
     let device = *fleet.updated.first().unwrap();
     later.notes(device, "r2", Succeeded, "");
-    let rows = count_outcomes(state.catalog(), &later.health, &release_id("r2"), Some("tidegate.version"), *now).unwrap().counts;
+    let rows =
+        count_outcomes(state.catalog(), &later.fleet_state, &release_id("r2"), Some("tidegate.version"), *now).unwrap().counts;
     assert_eq!((rows[0].value.as_str(), &rows[0].before), ("", &Some(release_id("r1"))));
 
     fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "they fail every update");

@@ -1,7 +1,7 @@
 //! The automatic lifecycle of rollouts: triggers, completion, followers, freezes and backoff holds.
 
 use tidegate_controller::Controller;
-use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
+use tidegate_fleet::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_machine::Code;
 use tidegate_model::{
     Command, ControllerStep, Exposure, Gate, HoldId, HoldKind, HoldScope, ObjectRef, Policy, Ramp, ReleaseSpec, RolloutState,
@@ -65,7 +65,7 @@ fn p_40_a_trigger_fires_once_and_only_on_completion() {
     assert_eq!(state(&runner, "r2"), RolloutState::Draft);
     assert_eq!(runner.release("r2").rollout.flag.as_deref(), Some("AFTER_WITHDRAWN"));
     // A new leader knows nothing of devices, and fires nothing again.
-    assert!(Controller::default().due(&runner.state, &tidegate_controller::Health::new(), runner.now).is_empty());
+    assert!(Controller::default().due(&runner.state, &tidegate_fleet::FleetState::new(), runner.now).is_empty());
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! A rollout whose file is lost is suspended, and resumes unaffected when the file is back.
 
-use tidegate_controller::EventKind::{Downloading, Failed, Installing};
 use tidegate_controller::FilePresence::{Missing, Present};
 use tidegate_controller::{FilePresence, missing_file_holds};
+use tidegate_fleet::EventKind::{Downloading, Failed, Installing};
 use tidegate_model::{Artifact, Bundle, Digests, Gate, PAYLOADS, ReleaseSpec, Span, Spec};
 
 use crate::support::{HOUR, PUBLISH, Runner, bundle, canary, release};

@@ -1,7 +1,8 @@
 //! Install outcomes of the devices that were offered a release.
 
-use tidegate_controller::EventKind::{Downloading, Failed, Installing, RolledBackLocally, Running, Succeeded};
-use tidegate_controller::{Finished, OutcomeCounts, count_outcomes};
+use tidegate_controller::{OutcomeCounts, count_outcomes};
+use tidegate_fleet::EventKind::{Downloading, Failed, Installing, RolledBackLocally, Running, Succeeded};
+use tidegate_fleet::Finished;
 use tidegate_model::Gate;
 
 use crate::support::{HOUR, PUBLISH, Runner, WITHDRAW, canary, release_id};
@@ -14,7 +15,7 @@ fn each_device_counts_once_by_what_it_is_and_ran_before() {
     runner.reported(0..2, "r1", Succeeded).reported(2..3, "r1", Downloading).reported(3..4, "r1", Installing);
     runner.reports(4, "r1", Failed, "E5").reports(5, "r1", RolledBackLocally, "E5");
     let shown = |runner: &Runner, by| {
-        let counted = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), by, runner.now).unwrap();
+        let counted = count_outcomes(runner.state.catalog(), &runner.fleet_state, &release_id("r1"), by, runner.now).unwrap();
         (counted.counts, counted.codes)
     };
     let (reported, untold) = (Some("canary".to_owned()), None);
@@ -50,8 +51,8 @@ fn devices_whose_attempts_expired_count_once_and_not_as_untried() {
     runner.sees(0..4, &[]).offers(0..4, &[], Some("r1"));
     runner.reported(0..1, "r1", Succeeded).reported(1..2, "r1", Failed).reported(2..3, "r1", Installing);
     runner.act("r1", WITHDRAW);
-    runner.health.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
-    let counts = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap().counts;
+    runner.fleet_state.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
+    let counts = count_outcomes(runner.state.catalog(), &runner.fleet_state, &release_id("r1"), None, runner.now).unwrap().counts;
     let sum = |of: fn(&OutcomeCounts) -> u64| counts.iter().map(of).sum::<u64>();
     assert_eq!([sum(|of| of.succeeded), sum(|of| of.failed), sum(|of| of.installing)], [1, 1, 1]);
     assert_eq!([sum(|of| of.offered), sum(|of| of.silent)], [1, 0]);

@@ -1,8 +1,8 @@
 //! G-75: problems that no other release of the product has shown.
 
-use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_controller::Failure;
 use tidegate_controller::Verdict;
+use tidegate_fleet::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_model::{Basis, Exposure, Gate, OnGateFail, Span, Spec, Verb};
 
 use crate::support::{HOUR, PUBLISH, Runner, SUPERSEDE, after, canary, percent, stage, staged};
@@ -131,6 +131,6 @@ fn g_75_new_evidence_begins_with_nothing_known() {
     runner.at(120);
     runner.reports(2, "r1", Failed, "audio").expect("r1", "Paused canary - NEW_PROBLEM");
     assert_eq!(runner.release("r1").rollout.paused_at, Some(after(120)));
-    (runner.health, runner.store) = known;
+    (runner.fleet_state, runner.store) = known;
     assert!(runner.explain("r1").waits.join("").contains("reported before this node stored evidence"));
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidegate_controller::EventKind::Succeeded;
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_controller::{Controller, Series};
+use tidegate_fleet::EventKind::Succeeded;
 use tidegate_model::{Exposure, Gate, Policy, PrometheusQuery, RolloutState, Span, Threshold, Verb};
 
 use crate::adaptive::{built_in, with_fleet};
@@ -63,12 +63,12 @@ fn play_with(runner: &mut Runner, online: Range<usize>, minutes: u64, result: &Q
 }
 
 fn cause(runner: &mut Runner) -> Cause {
-    let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
+    let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
     Statuses::new(&runner.state, runner.now).of(runner.release("r1"), counters.values().next()).cause()
 }
 
 fn waits(runner: &mut Runner) -> String {
-    runner.controller.explain(&runner.state, &runner.health, &release_id("r1"), runner.now).unwrap().waits.join("\n")
+    runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r1"), runner.now).unwrap().waits.join("\n")
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::{expired_attempts, plan_pruning};
+use tidegate_fleet::EventKind::{Installing, RolledBackLocally, Succeeded};
 use tidegate_machine::Code;
 use tidegate_machine::retention::{Kept, clear_excess_holds, first_batch};
 use tidegate_model::{
@@ -30,7 +30,7 @@ fn history(edit: impl Fn(u8, &mut ReleaseSpec)) -> Runner {
 
 fn kept(runner: &Runner, keep: u32, hours: u64) -> String {
     let rule = RetentionRule { keep, min_age: Span::from_secs(hours * HOUR) };
-    let plan = plan_pruning(&runner.state, (&runner.health, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now);
+    let plan = plan_pruning(&runner.state, (&runner.fleet_state, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now);
     let kept = plan.iter().filter_map(|(id, kept)| Some(format!("{id} {}", kept.map(Kept::as_str)?)));
     kept.collect::<Vec<_>>().join(", ")
 }
@@ -96,7 +96,7 @@ fn pruning_deletes_bundles_holds_and_attempts_and_closes_the_gaps() {
     runner.apply(vec![Spec::Hold(limited)]).reported(0..3, "r4", RolledBackLocally);
     assert_eq!(runner.state.catalog().holds().len(), 4);
     let rule = RetentionRule { keep: 2, min_age: Span::ZERO };
-    let plan = plan_pruning(&runner.state, (&runner.health, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now);
+    let plan = plan_pruning(&runner.state, (&runner.fleet_state, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now);
     let batch = first_batch(&runner.state, &os(), &plan);
     prune(&mut runner, batch).unwrap();
     let catalog = runner.state.catalog();
@@ -104,16 +104,16 @@ fn pruning_deletes_bundles_holds_and_attempts_and_closes_the_gaps() {
         catalog.releases().values().map(|it| (it.body.id.as_str(), it.body.next.as_ref().map(ReleaseId::as_str))).collect();
     assert_eq!(edges, [("r0", Some("r1")), ("r1", Some("r6")), ("r6", Some("r7")), ("r7", None)]);
     assert_eq!((catalog.bundles().len(), catalog.holds().len()), (4, 0));
-    let expired = expired_attempts(&runner.state, &runner.health, runner.now);
-    runner.health.forget(&expired);
-    assert_eq!(runner.health.usage(&os()).attempts, 0);
+    let expired = expired_attempts(&runner.state, &runner.fleet_state, runner.now);
+    runner.fleet_state.forget(&expired);
+    assert_eq!(runner.fleet_state.usage(&os()).attempts, 0);
 }
 
 #[test]
 fn holds_beyond_one_command_are_cleared_only_if_nothing_else_keeps_their_release() {
     let plan = |runner: &Runner| {
         let rule = RetentionRule { keep: 0, min_age: Span::ZERO };
-        plan_pruning(&runner.state, (&runner.health, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now)
+        plan_pruning(&runner.state, (&runner.fleet_state, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now)
     };
     let mut runner = history(|_, _| {});
     runner.reported(0..8_000, "r2", RolledBackLocally);
@@ -162,7 +162,8 @@ fn a_bad_release_stays_until_two_higher_versions_are_healthy_unless_it_is_named(
         runner.apply(vec![Spec::Bundle(bundle(&format!("b{number}"))), Spec::Release(Box::new(spec))]);
         runner.act(&format!("r{number}"), PUBLISH).act_because(&format!("r{number}"), Verb::Complete, "test");
         let (rule, bad) = (RetentionRule { keep: 0, min_age: Span::ZERO }, release_id("r7"));
-        let kept = |only| plan_pruning(&runner.state, (&runner.health, &BTreeSet::new()), &os(), rule, &only, runner.now)[&bad];
+        let kept =
+            |only| plan_pruning(&runner.state, (&runner.fleet_state, &BTreeSet::new()), &os(), rule, &only, runner.now)[&bad];
         assert_eq!([BTreeSet::new(), [bad.clone()].into()].map(kept), [expected, None]);
     }
 }

@@ -3,10 +3,10 @@
 use std::sync::LazyLock;
 
 use proptest::prelude::*;
-use tidegate_controller::limits::{TALLY_EXACT_DEVICES_MAX, TALLY_SEEN_BUCKET};
-use tidegate_controller::{
-    CheckTiming, DeviceFilter, EventKind, Health, Sighting, count_outcomes, count_versions, known_devices,
-};
+use tidegate_controller::count_outcomes;
+use tidegate_controller::limits::TALLY_EXACT_DEVICES_MAX;
+use tidegate_fleet::limits::TALLY_SEEN_BUCKET;
+use tidegate_fleet::{CheckTiming, DeviceFilter, EventKind, FleetState, Sighting, count_versions, known_devices};
 use tidegate_model::{Gate, Span, Spec, Timestamp};
 
 use crate::evidence::restored;
@@ -23,7 +23,7 @@ static LARGE: LazyLock<Runner> = LazyLock::new(|| {
     let mut runner = Runner::with(canary("r1", gate));
     for number in 0..=TALLY_EXACT_DEVICES_MAX {
         let seen = sighting(&format!("idle{number}"), &[("region", "eu"), ("serial", &format!("s{number}"))]);
-        runner.health.record_sighting(&seen, runner.now);
+        runner.fleet_state.record_sighting(&seen, runner.now);
     }
     runner
 });
@@ -32,7 +32,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
     fn counters_agree_with_a_scan(steps in prop::collection::vec((0..25_usize, 0..16_usize, 0..4_usize, 0..3_i64), 50..150)) {
-        let (catalog, mut health, bucket_ms) = (LARGE.state.catalog(), LARGE.health.clone(), TALLY_SEEN_BUCKET.as_millis() as i64);
+        let (catalog, mut fleet_state, bucket_ms) = (LARGE.state.catalog(), LARGE.fleet_state.clone(), TALLY_SEEN_BUCKET.as_millis() as i64);
         let mut now = Timestamp::from_millis((LARGE.now.as_millis() / bucket_ms + 1) * bucket_ms);
         for (number, (device, action, release, buckets)) in steps.into_iter().enumerate() {
             now = Timestamp::from_millis(now.as_millis() + buckets / 2 * bucket_ms);
@@ -41,21 +41,21 @@ proptest! {
                 11 | 12 => {
                     // Only a scan knows check intervals, so these devices get none.
                     let (offered, timing) = (Some(release_id(release)), Some(CheckTiming { at: now, interval: Some(Span::ZERO) }));
-                    health.record_sighting(&Sighting { offered, timing, ..sighting(&device, &[]) }, now);
+                    fleet_state.record_sighting(&Sighting { offered, timing, ..sighting(&device, &[]) }, now);
                 }
-                13 => health.record_sighting(&Sighting { runs: Some(release_id(release)), ..sighting(&device, &[]) }, now),
-                14 => health.clear(&os(), &key(&device), &LARGE.release(release).bundle),
-                15 => health.remove_devices(&os(), &[key(&device)], None, now),
-                kind => drop(health.ingest(catalog, &event(&format!("e{number}"), &device, release, EventKind::ALL[kind], now), now)),
+                13 => fleet_state.record_sighting(&Sighting { runs: Some(release_id(release)), ..sighting(&device, &[]) }, now),
+                14 => fleet_state.clear(&os(), &key(&device), &LARGE.release(release).bundle),
+                15 => fleet_state.remove_devices(&os(), &[key(&device)], None, now),
+                kind => drop(tidegate_controller::ingest(&mut fleet_state, catalog, &event(&format!("e{number}"), &device, release, EventKind::ALL[kind], now), now)),
             }
         }
-        let restored = restored(&health);
+        let restored = restored(&fleet_state);
         for later in [0, 2, 20] {
-            let count = |health, by| count_outcomes(catalog, health, &release_id("r1"), by, now.plus(Span::from_secs(later * 3_600)));
-            let scanned = count(&health, Some("absent"));
-            prop_assert_eq!((&count(&health, None), &count(&restored, None)), (&scanned, &scanned));
+            let count = |fleet_state, by| count_outcomes(catalog, fleet_state, &release_id("r1"), by, now.plus(Span::from_secs(later * 3_600)));
+            let scanned = count(&fleet_state, Some("absent"));
+            prop_assert_eq!((&count(&fleet_state, None), &count(&restored, None)), (&scanned, &scanned));
         }
-        prop_assert_eq!(count_versions(catalog, &health, &product(), None), count_versions(catalog, &health, &product(), Some("absent")));
+        prop_assert_eq!(count_versions(catalog, &fleet_state, &product(), None), count_versions(catalog, &fleet_state, &product(), Some("absent")));
     }
 }
 
@@ -63,20 +63,20 @@ proptest! {
 fn a_rare_value_is_found_without_a_scan() {
     let mut runner = LARGE.clone();
     runner.apply(vec![Spec::Device(device("registered", None, &[("serial", "s7777")]))]);
-    runner.health.record_sighting(&sighting("idle5", &[("region", "us"), ("serial", "s7777")]), runner.now);
-    runner.store.flush(&mut runner.health);
-    runner.health.record_sighting(&sighting("idle7777", &[("region", "us"), ("serial", "new")]), runner.now);
+    runner.fleet_state.record_sighting(&sighting("idle5", &[("region", "us"), ("serial", "s7777")]), runner.now);
+    runner.store.flush(&mut runner.fleet_state);
+    runner.fleet_state.record_sighting(&sighting("idle7777", &[("region", "us"), ("serial", "new")]), runner.now);
     let product = product();
-    let search = |health: &Health, last: Option<&str>, attributes: &[(&str, &str)]| {
+    let search = |fleet_state: &FleetState, last: Option<&str>, attributes: &[(&str, &str)]| {
         let (last, filter) =
             (last.map(key), DeviceFilter { attributes: sighting("d", attributes).attributes, ..Default::default() });
-        let read: Vec<_> = known_devices(runner.state.catalog(), health, &product, last.as_ref(), &filter).collect();
+        let read: Vec<_> = known_devices(runner.state.catalog(), fleet_state, &product, last.as_ref(), &filter).collect();
         (read.len(), read.into_iter().filter_map(|read| Some(read.device?.key.to_string())).collect::<Vec<_>>().join(" "))
     };
-    for health in [&runner.health, &restored(&runner.health)] {
-        assert_eq!(search(health, None, &[("serial", "s7777")]), (2, "idle5 registered".to_owned()));
-        assert_eq!(search(health, None, &[("region", "eu"), ("serial", "s3")]), (2, "idle3".to_owned()));
-        assert_eq!(search(health, Some("idle5"), &[("region", "us")]), (2, "idle7777".to_owned()));
-        assert_eq!(search(health, None, &[("region", "eu")]).1.split(' ').count() as u64, TALLY_EXACT_DEVICES_MAX - 1);
+    for fleet_state in [&runner.fleet_state, &restored(&runner.fleet_state)] {
+        assert_eq!(search(fleet_state, None, &[("serial", "s7777")]), (2, "idle5 registered".to_owned()));
+        assert_eq!(search(fleet_state, None, &[("region", "eu"), ("serial", "s3")]), (2, "idle3".to_owned()));
+        assert_eq!(search(fleet_state, Some("idle5"), &[("region", "us")]), (2, "idle7777".to_owned()));
+        assert_eq!(search(fleet_state, None, &[("region", "eu")]).1.split(' ').count() as u64, TALLY_EXACT_DEVICES_MAX - 1);
     }
 }

@@ -1,7 +1,8 @@
 //! A product near its quota holds its gated rollouts, and loses its oldest attempts.
 
-use tidegate_controller::EventKind::{Failed, Installing, Succeeded};
-use tidegate_controller::{Finished, HoldOrigin, Shedding, expired_attempts, inactive_devices};
+use tidegate_controller::{HoldOrigin, Shedding, expired_attempts, inactive_devices};
+use tidegate_fleet::EventKind::{Failed, Installing, Succeeded};
+use tidegate_fleet::Finished;
 use tidegate_model::{
     Command, FleetLimitOverrides, FleetLimitsChange, Gate, HeldCause, HoldKind, HoldScope, Retention, SettingsChange, Span, Spec,
 };
@@ -16,9 +17,9 @@ fn set_limits(runner: &mut Runner, overrides: FleetLimitOverrides) {
 
 /// Sets the quota so that the product uses this much of it.
 pub fn fill(runner: &mut Runner, percent: u64) -> Shedding {
-    let quota_bytes = Some(runner.health.usage(&os()).bytes * 100 / percent);
+    let quota_bytes = Some(runner.fleet_state.usage(&os()).bytes * 100 / percent);
     set_limits(runner, FleetLimitOverrides { quota_bytes, ..FleetLimitOverrides::default() });
-    Shedding::of(&runner.state, &runner.health, &os())
+    Shedding::of(&runner.state, &runner.fleet_state, &os())
 }
 
 fn rollout(gate: Gate) -> Runner {
@@ -77,7 +78,7 @@ fn a_stage_does_not_bake_while_the_log_is_full() {
     let mut runner = rollout(Gate { bake: Span::from_secs(HOUR), ..Gate::default() });
     let mut set_full = |is_full, at| {
         runner.at(at).controller.is_log_full = is_full;
-        for command in runner.controller.due(&runner.state, &runner.health, runner.now) {
+        for command in runner.controller.due(&runner.state, &runner.fleet_state, runner.now) {
             runner.propose("controller", command).unwrap();
         }
         runner.settle();
@@ -116,7 +117,12 @@ fn only_a_success_that_ends_an_attempt_is_taken_with_failures() {
     let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
     runner.reported(0..2, "r1", Installing).reported(1..2, "r1", Succeeded);
     let is_taken = |level: Shedding, device| {
-        level.admits_success(runner.state.catalog(), &runner.health, &event("e", device, "r1", Succeeded, runner.now), runner.now)
+        level.admits_success(
+            runner.state.catalog(),
+            &runner.fleet_state,
+            &event("e", device, "r1", Succeeded, runner.now),
+            runner.now,
+        )
     };
     assert_eq!(["d0", "d1", "d2"].map(|device| is_taken(Shedding::Reports, device)), [true, false, false]);
     assert!(!is_taken(Shedding::Failures, "d0"));
@@ -126,7 +132,7 @@ fn only_a_success_that_ends_an_attempt_is_taken_with_failures() {
 fn attempts_expire_only_when_finished_and_by_a_setting_or_the_quota() {
     let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
     runner.reported(0..2, "r1", Failed);
-    let expired = |runner: &Runner, secs| expired_attempts(&runner.state, &runner.health, after(secs));
+    let expired = |runner: &Runner, secs| expired_attempts(&runner.state, &runner.fleet_state, after(secs));
     fill(&mut runner, 80);
     assert_eq!(expired(&runner, 0), []);
     let finished = [Finished { release: release_id("r1"), is_deleted: false }];
@@ -144,7 +150,7 @@ fn attempts_without_an_outcome_are_retained_too() {
     runner.reported(0..2, "r1", Installing).act("r1", WITHDRAW);
     let attempt_retention = Some(Retention::For(Span::from_secs(HOUR)));
     set_limits(&mut runner, FleetLimitOverrides { attempt_retention, ..FleetLimitOverrides::default() });
-    assert_eq!([HOUR - 1, HOUR].map(|secs| expired_attempts(&runner.state, &runner.health, after(secs)).len()), [0, 1]);
+    assert_eq!([HOUR - 1, HOUR].map(|secs| expired_attempts(&runner.state, &runner.fleet_state, after(secs)).len()), [0, 1]);
 }
 
 #[test]
@@ -152,8 +158,8 @@ fn an_inactive_device_expires_unless_it_returns_first() {
     let mut runner = Runner::new();
     runner.sees(0..3, &[]).at(HOUR).sees(2..3, &[]);
     let (product, cutoff) = (os(), after(HOUR));
-    let scanned = inactive_devices(runner.state.catalog(), &runner.health, &product, None, cutoff);
+    let scanned = inactive_devices(runner.state.catalog(), &runner.fleet_state, &product, None, cutoff);
     let inactive: Vec<_> = scanned.filter_map(|(key, is_inactive)| is_inactive.then_some(key)).collect();
-    runner.sees(1..2, &[]).health.remove_devices(&product, &inactive, Some(cutoff), cutoff);
-    assert_eq!((inactive.len(), runner.health.usage(&product).devices), (2, 2));
+    runner.sees(1..2, &[]).fleet_state.remove_devices(&product, &inactive, Some(cutoff), cutoff);
+    assert_eq!((inactive.len(), runner.fleet_state.usage(&product).devices), (2, 2));
 }

@@ -1,10 +1,10 @@
 //! Where a rollback leads, whom it reaches, and when it starts or stops without an operator.
 
-use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
-use tidegate_controller::Sighting;
 use tidegate_controller::scans::{Inputs, Return, Returns, RollbackScan, Scan as _};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
+use tidegate_fleet::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_fleet::Sighting;
 use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_model::withdrawal::{NO_ROLLBACK, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
@@ -64,7 +64,7 @@ fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>)
     let (attributes, tags) = Default::default();
     let (runs, offered) = (Some(release_id(runs)), offered.map(release_id));
     let sighting = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
-    runner.health.record_sighting(&sighting, runner.now);
+    runner.fleet_state.record_sighting(&sighting, runner.now);
 }
 
 pub fn progress(runner: &Runner, bad: &str) -> String {
@@ -79,7 +79,7 @@ fn progress_of(runner: &Runner, releases: &[&str]) -> String {
 fn returns(runner: &Runner, releases: &[&str]) -> std::collections::BTreeMap<Return, Returns> {
     let releases: Vec<_> = releases.iter().copied().map(release_id).collect();
     let mut scan = RollbackScan::new(snapshot(runner), &releases[0], &releases, true).unwrap();
-    while scan.step(Inputs { catalog: runner.state.catalog(), health: &runner.health, now: runner.now }).is_some() {}
+    while scan.step(Inputs { catalog: runner.state.catalog(), fleet_state: &runner.fleet_state, now: runner.now }).is_some() {}
     scan.output()
 }
 
@@ -155,7 +155,7 @@ fn a_release_that_was_superseded_while_paused_is_a_target_only_by_name_and_with_
     policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.continuous = true);
     let mut failed = with_fleet(policy, 5);
     runner.act_because("r1", Verb::Complete, "test").act("r1", Verb::Pause);
-    failed.act_because("r1", Verb::Complete, "test").reported(0..5, "r1", tidegate_controller::EventKind::RolledBackLocally);
+    failed.act_because("r1", Verb::Complete, "test").reported(0..5, "r1", tidegate_fleet::EventKind::RolledBackLocally);
     for mut runner in [runner, failed] {
         assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Paused);
         runner.act("r2", SUPERSEDE);
@@ -364,7 +364,7 @@ fn a_device_that_an_installation_has_broken_is_held_so_that_clearing_it_reaches_
             let (runs, offered) = (Some(release_id("r1")), Some(release_id("r2")));
             let sighting =
                 Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered, timing: None };
-            runner.health.record_sighting(&sighting, runner.now);
+            runner.fleet_state.record_sighting(&sighting, runner.now);
             runner.settle();
         };
         if is_sighting_first {
@@ -403,7 +403,9 @@ fn a_device_that_checks_while_its_installation_hangs_is_not_silent() {
     checks(runner.reported(0..2, "r2", Installing).at(120), 1, "r1", Some("r2"));
     checks(runner.at(1_700), 0, "r1", Some("r2"));
     roll_back(runner.at(1_800), "r2", None, false).unwrap();
-    let is_awaited = |runner: &Runner| runner.health.awaits_check(runner.state.catalog(), &os(), &key("d0")).is_some();
+    let is_awaited = |runner: &Runner| {
+        tidegate_controller::awaits_check(&runner.fleet_state, runner.state.catalog(), &os(), &key("d0")).is_some()
+    };
     assert_eq!((progress(&runner, "r2").as_str(), is_awaited(&runner)), ("PENDING 1, UNFINISHED 1", true));
     assert_eq!(progress(runner.at(HOUR), "r2"), "UNFINISHED 1, SILENT 1");
     assert_eq!(progress(runner.at(3 * HOUR), "r2"), "SILENT 2");
@@ -471,7 +473,7 @@ fn a_failed_repair_is_held_until_it_is_cleared() {
     let (mut runner, broken) = (completed(), [(UNHEALTHY_ATTRIBUTE, "r2")]);
     let (attributes, runs) = ([(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into(), Some(release_id("r1")));
     let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered: None, timing: None };
-    runner.health.record_sighting(&sighting, runner.now);
+    runner.fleet_state.record_sighting(&sighting, runner.now);
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");
     assert_eq!(next(runner.at(5).reported(1..2, "r1", Failed), "r1", &broken), "WITHDRAWN -");
@@ -493,8 +495,8 @@ fn a_failed_device_gets_time_to_retry_unless_it_is_held() {
 fn a_failed_hawkbit_device_is_not_expected_to_retry() {
     let mut runner = completed();
     checks(runner.reported(0..1, "r2", Succeeded), 0, "r2", None);
-    let action = tidegate_controller::health::Register { revision: 1, value: b"action"[..].into() };
-    runner.health.write_register("ddi/os/d0".to_owned(), 0, action);
+    let action = tidegate_fleet::Register { revision: 1, value: b"action"[..].into() };
+    runner.fleet_state.write_register("ddi/os/d0".to_owned(), 0, action);
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert_eq!(returns(runner.at(60).reported(0..1, "r1", Failed), &["r2"])[&Return::Failed].retry_within, Span::ZERO);
 }
@@ -502,7 +504,7 @@ fn a_failed_hawkbit_device_is_not_expected_to_retry() {
 #[test]
 fn it_stays_in_progress_while_any_active_device_is_not_back() {
     let is_incomplete = |runner: &Runner| {
-        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
         statuses.of(runner.release("r2"), None).has(Cause::RollbackIncomplete)
     };
     let mut runner = completed();
@@ -517,7 +519,7 @@ fn it_stays_in_progress_while_any_active_device_is_not_back() {
 
 #[test]
 fn status_and_progress_agree_on_devices_that_have_not_finished_the_bad_release() {
-    use tidegate_controller::EventKind::{Deferred, Downloading};
+    use tidegate_fleet::EventKind::{Deferred, Downloading};
     for (reports, expected) in [(&[Downloading][..], "BACK 1"), (&[Installing, Deferred], "BACK 1"), (&[Installing], "PENDING 1")]
     {
         let mut runner = Runner::new();
@@ -525,7 +527,7 @@ fn status_and_progress_agree_on_devices_that_have_not_finished_the_bad_release()
         reports.iter().for_each(|kind| _ = runner.reported(0..1, "r1", *kind));
         roll_back(&mut runner, "r1", None, false).unwrap();
         assert_eq!(progress(&runner, "r1"), expected);
-        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
         assert_eq!(statuses.is_rolling_back(runner.release("r1")), expected != "BACK 1", "{reports:?}");
     }
 }
@@ -592,7 +594,7 @@ fn a_device_that_has_refused_is_awaited_while_it_queues_for_a_slot() {
     let attributes = [(tidegate_model::update_slots::QUEUED_ATTRIBUTE.to_owned(), "stable".to_owned())].into();
     let (runs, tags) = (Some(release_id("r2")), Default::default());
     let sighting = Sighting { product: os(), device: key("d0"), attributes, tags, runs, offered: None, timing: None };
-    runner.health.record_sighting(&sighting, runner.now);
+    runner.fleet_state.record_sighting(&sighting, runner.now);
     assert_eq!(progress(&runner, "r2"), "QUEUED 1");
 }
 
@@ -608,7 +610,7 @@ fn a_device_that_only_updates_to_the_target_is_no_part_of_the_rollback() {
 fn a_device_that_has_only_downloaded_the_bad_release_and_runs_a_third_is_not_counted() {
     let mut runner = completed();
     checks(&mut runner, 0, "r0", Some("r2"));
-    runner.reported(0..1, "r2", tidegate_controller::EventKind::Downloading);
+    runner.reported(0..1, "r2", tidegate_fleet::EventKind::Downloading);
     roll_back(&mut runner, "r2", None, false).unwrap();
     checks(runner.at(60), 0, "r0", None);
     assert_eq!(progress(&runner, "r2"), "");
@@ -667,7 +669,7 @@ fn a_device_whose_failure_was_cleared_is_awaited_again() {
     let mut runner = completed();
     roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();
     checks(runner.at(60), 0, "r2", Some("r1"));
-    runner.reported(0..1, "r1", Failed).at(HOUR).health.clear(&os(), &key("d0"), &bundle("b1").id);
+    runner.reported(0..1, "r1", Failed).at(HOUR).fleet_state.clear(&os(), &key("d0"), &bundle("b1").id);
     checks(&mut runner, 0, "r2", Some("r1"));
     assert_eq!(progress(&runner, "r2"), "PENDING 1");
 }
@@ -678,7 +680,7 @@ fn a_device_that_fell_back_by_itself_and_is_unhealthy_keeps_the_rollback_in_prog
     checks(runner.reported(0..1, "r2", RolledBackLocally), 0, "r1", None);
     roll_back(&mut runner, "r2", None, false).unwrap();
     let is_incomplete = |runner: &Runner| {
-        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
         statuses.of(runner.release("r2"), None).has(Cause::RollbackIncomplete)
     };
     assert!(!is_incomplete(&runner));

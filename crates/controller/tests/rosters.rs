@@ -57,7 +57,7 @@ fn status_shows_the_failures_of_devices_that_began_after_completion() {
     let mut runner = Runner::new();
     runner.sees(0..50, &[]).apply(vec![Spec::Policy(counted("r1", 20))]).act("r1", PUBLISH);
     runner.act_because("r1", tidegate_model::Verb::Complete, "test").at(60);
-    runner.reported(20..50, "r1", tidegate_controller::EventKind::RolledBackLocally);
+    runner.reported(20..50, "r1", tidegate_fleet::EventKind::RolledBackLocally);
     assert_eq!(runner.explain("r1").waits, ["outside its stages: 0 succeeded, 30 failed (30 rolled back)"]);
 }
 
@@ -102,8 +102,8 @@ fn a_roster_of_the_longest_keys_grows_in_steps_that_fit_into_a_log_entry() {
         let (attributes, tags, runs, offered, timing) = Default::default();
         let device = crate::support::key(&format!("{number:0256}"));
         let sighting =
-            tidegate_controller::Sighting { product: crate::support::os(), device, attributes, tags, runs, offered, timing };
-        runner.health.record_sighting(&sighting, runner.now);
+            tidegate_fleet::Sighting { product: crate::support::os(), device, attributes, tags, runs, offered, timing };
+        runner.fleet_state.record_sighting(&sighting, runner.now);
     }
     runner.settle();
     assert_eq!(runner.release("r1").rollout.admitted.len(), 3_000);

@@ -1,6 +1,7 @@
 //! A controller that scans in slices. [`Sliced::check`] compares it with one that scans all devices at once.
 
-use tidegate_controller::{EventKind, Lookup};
+use tidegate_controller::Lookup;
+use tidegate_fleet::EventKind;
 use tidegate_model::{Exposure, Gate, Salt, Span, Spec, Verb};
 
 use crate::adaptive::gate;
@@ -72,11 +73,11 @@ fn attempts_that_are_not_scanned_yet_count_as_healthy() {
 
 #[test]
 fn progress_is_withheld_until_the_scan_ends() {
-    let Runner { state, health, now, sliced: Sliced { mut controller, .. }, .. } = published(Exposure::All, gate());
-    assert_eq!(controller.next_due(&state, &health, now), Some(now.plus(Span::from_millis(1))));
+    let Runner { state, fleet_state, now, sliced: Sliced { mut controller, .. }, .. } = published(Exposure::All, gate());
+    assert_eq!(controller.next_due(&state, &fleet_state, now), Some(now.plus(Span::from_millis(1))));
     let progress = (0..DEVICES).find_map(|_| {
         let before = controller.rows_read();
-        let lookup = controller.look_up(&state, &health, &release_id("r1"), now).unwrap();
+        let lookup = controller.look_up(&state, &fleet_state, &release_id("r1"), now).unwrap();
         assert!(controller.rows_read() - before <= 16);
         if let Lookup::Found(progress) = lookup { Some(progress) } else { None }
     });

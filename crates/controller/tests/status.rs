@@ -1,8 +1,8 @@
 //! A status names what stops or delays a rollout, and agrees with what devices are offered.
 
 use tidegate_controller::Controller;
-use tidegate_controller::EventKind::{Failed, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
+use tidegate_fleet::EventKind::{Failed, Succeeded};
 use tidegate_model::{
     Basis, Bundle, BundleState, Exposure, Gate, HoldKind, HoldScope, HoldSpec, Policy, Product, ReleaseSpec, Span, Spec, Stage,
     Trigger, Urgency, Verb,
@@ -26,8 +26,8 @@ fn gated() -> Policy {
 /// The state, causes and command of a release that admits all devices. Checks that only counts depend on the fleet state.
 #[track_caller]
 fn status(runner: &Runner, id: &str) -> String {
-    let counters = Controller::default().counters(&runner.state, &runner.health, &[release_id(id)], runner.now);
-    let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+    let counters = Controller::default().counters(&runner.state, &runner.fleet_state, &[release_id(id)], runner.now);
+    let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
     let status = statuses.of(runner.release(id), counters.get(id));
     let blind = Statuses::new(&runner.state, runner.now);
     let blind = blind.of(runner.release(id), None);

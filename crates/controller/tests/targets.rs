@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tidegate_controller::Controller;
-use tidegate_controller::EventKind::{Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
+use tidegate_fleet::EventKind::{Rebooting, RolledBackLocally, Succeeded};
 use tidegate_model::{
     Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Product, ReleaseSpec, RolloutState, Selector, Spec, Stage,
 };
@@ -47,7 +47,7 @@ fn the_counts_of_a_failed_gate_include_devices_that_fail_after_its_verdict() {
     }
     assert!(runner.expect("r1", "Paused canary - GATE_FAILED").release("r1").rollout.evidence.stage.failed < 10);
     let id = release_id("r1");
-    let counters = Controller::default().counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now);
+    let counters = Controller::default().counters(&runner.state, &runner.fleet_state, std::slice::from_ref(&id), runner.now);
     assert_eq!(counters[&id].stage.failed, 10);
 }
 
@@ -98,7 +98,8 @@ fn a_cached_wait_for_held_targets_applies_to_its_stage_only() {
     let (mut runner, _) = with_held_devices(built_in(), 3);
     play(&mut runner, 0..60, 12, |_| &[Succeeded]);
     let id = release_id("r1");
-    let waits = Controller::default().counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now)[&id].waits;
+    let waits =
+        Controller::default().counters(&runner.state, &runner.fleet_state, std::slice::from_ref(&id), runner.now)[&id].waits;
     for (stage, is_named) in [(0, true), (1, false)] {
         let statuses =
             Statuses::new(&runner.state, runner.now).with_recent_waits(Arc::new([(id.clone(), (stage, waits))].into()));

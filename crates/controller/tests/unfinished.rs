@@ -1,6 +1,6 @@
 //! Installations without an outcome, on devices that keep checking.
 
-use tidegate_controller::EventKind::{Deferred, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_fleet::EventKind::{Deferred, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Held, HeldCause, Verb};
 
 use crate::fleet::{Act, Fleet, STEP, Script};

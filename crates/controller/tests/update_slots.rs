@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{Installing, Running, Succeeded};
-use tidegate_controller::{CheckTiming, Sighting};
+use tidegate_fleet::EventKind::{Installing, Running, Succeeded};
+use tidegate_fleet::{CheckTiming, Sighting};
 use tidegate_model::update_slots::{QUEUED_ATTRIBUTE, hold_id, holders};
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{Command, HoldKind, HoldScope, MaxUnavailable, ObjectRef, Policy, Rollback, Selector, Span, Spec, Verb};
@@ -37,7 +37,7 @@ fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>,
         offered: offered.map(release_id),
         timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(60)) }),
     };
-    runner.health.record_sighting(&sighting, runner.now);
+    runner.fleet_state.record_sighting(&sighting, runner.now);
 }
 
 fn begins(runner: &mut Runner, device: usize) {
@@ -120,7 +120,7 @@ fn devices_that_are_down_keep_their_slots_until_an_operator_frees_them() {
     assert_eq!(slots(runner.at(24 * HOUR)), "d0 d1");
     let waits = runner.explain("r1").waits.join("\n");
     assert!(waits.contains("0 of 2 updating, 6 queued, 2 down since their update (d0, d1)"), "{waits}");
-    let statuses = tidegate_controller::status::Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+    let statuses = tidegate_controller::status::Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
     assert_eq!(statuses.of(runner.release("r1"), None).cause().as_str(), "NO_UPDATE_SLOT");
     assert_eq!(statuses.of(runner.release("r1"), None).command().as_deref(), Some("tidegate rollout outcomes r1"));
     assert_eq!(slots(runner.delete(ObjectRef::Hold(hold_id(&os(), &cohort_id("stable"))))), "d2 d3");
@@ -156,7 +156,7 @@ fn the_limit_can_be_changed_after_completion() {
 fn a_failed_device_keeps_its_slot_until_a_check_could_show_it_unhealthy() {
     let mut runner = queued("2");
     (0..2).for_each(|device| begins(&mut runner, device));
-    assert_eq!(slots(runner.at(10).reported(0..2, "r1", tidegate_controller::EventKind::Failed)), "d0 d1");
+    assert_eq!(slots(runner.at(10).reported(0..2, "r1", tidegate_fleet::EventKind::Failed)), "d0 d1");
     checks(runner.at(70), 0, "r0", None, Some((UNHEALTHY_ATTRIBUTE, "r1")));
     assert_eq!(slots(runner.at(300)), "d0 d2");
 }

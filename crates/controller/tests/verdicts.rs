@@ -1,6 +1,6 @@
 //! Verdicts that must not depend on the order of reports, on an earlier acknowledgement, or on how many other devices are healthy.
 
-use tidegate_controller::EventKind::{Crashed, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_fleet::EventKind::{Crashed, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Gate, SequentialTest, Span, Verb};
 
 use crate::support::{HOUR, Runner, canary, share};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidegate_controller::EventKind::{self, Downloading, Rebooting, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Query, Reason, Request, Snapshot, Stamp, decide, decide_unmonitored};
+use tidegate_fleet::EventKind::{self, Downloading, Rebooting, Succeeded};
 use tidegate_model::{
     Cohort, HoldKind, HoldScope, HoldSpec, Policy, Ppm, ProductTrust, ReleaseSpec, RolloutState, Selector, Spec, Stage,
     StageState, Verb, Window,
@@ -99,7 +99,7 @@ fn a_waitlist_is_held_while_the_canaries_of_a_slice_do_not_finish() {
 fn status_says_that_one_stalled_canary_stops_the_growth() {
     let mut runner = with_fleet(crate::continuous::continuous("r1", |gate| gate.learn = true), 600);
     let status = |runner: &mut Runner| {
-        let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
+        let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
         let statuses = Statuses::new(&runner.state, runner.now);
         let status = statuses.of(runner.release("r1"), counters.values().next());
         (status.cause(), status.estimated_finish.is_some())
@@ -367,7 +367,7 @@ fn a_carried_waitlist_outlives_the_advance_of_the_added_stages() {
 #[test]
 fn status_says_whether_listed_devices_are_online_also_if_they_returned_during_a_widening() {
     let is_online = |runner: &mut Runner| {
-        let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
+        let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
         Statuses::new(&runner.state, runner.now).of(runner.release("r1"), counters.values().next()).has(Cause::WaitlistOnline)
     };
     let mut runner = completed_without(200);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use tidegate_controller::health::Attribution;
+use tidegate_fleet::Attribution;
 use tidegate_gateway::admission::{Admitted, Discard, Rules, Sender, Unproven, admit};
 use tidegate_gateway::{Delivery, DeviceToken, DropReason, IngestCounts, event_rules};
 use tidegate_model::identity::{BATCH_ATTRIBUTE, BOOT_ATTRIBUTE, ISSUER_ATTRIBUTE};
@@ -99,7 +99,7 @@ impl Events {
         while !pending.is_empty() {
             let slice = {
                 let published = self.replica.snapshots.load();
-                self.records.with_replicated(|health| pending.next_slice(&published.state, health, now, &self.shed))?
+                self.records.with_replicated(|fleet_state| pending.next_slice(&published.state, fleet_state, now, &self.shed))?
             };
             let stored = self.ingest_events(slice).await?;
             total.accepted += stored.accepted;

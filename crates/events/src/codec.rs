@@ -6,18 +6,18 @@ use std::io;
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
-use tidegate_controller::health::Register;
-use tidegate_controller::health::rows::{HealthRow, Reports};
-use tidegate_controller::health::tables::{Seen, SeenFacts};
-use tidegate_controller::{Attribution, CheckTiming, CrashStats, Event, Finished, Sighting, VersionChange};
+use tidegate_fleet::Register;
+use tidegate_fleet::rows::{FleetRow, Reports};
+use tidegate_fleet::tables::{Seen, SeenFacts};
+use tidegate_fleet::{Attribution, CheckTiming, CrashStats, Event, Finished, Sighting, VersionChange};
 use tidegate_model::{BundleId, CohortId, DeviceKey, Outcomes, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::event_state_record::Kind;
 
 use crate::convert::read_event;
 use crate::field_codec::{
-    checks_in, checks_out, describe, device_checks, history_in, history_out, moment_in, moment_out, release_in, release_out,
-    trial_in, trial_out,
+    attempt_in, attempt_out, checks_in, checks_out, describe, device_checks, history_in, history_out, moment_in, moment_out,
+    release_in, release_out,
 };
 use crate::limits::IDS_PER_RECORD;
 use crate::log_state::LogState;
@@ -196,12 +196,12 @@ impl Frozen for FrozenEvents {
         let mut write = |kind: Kind, extension: storage::EventStateExtension| {
             sink(&extended(&storage::EventStateRecord { kind: Some(kind) }, &extension))
         };
-        let LogState { health, webhooks, erasures, .. } = &self.state;
-        let mut rows = health.rows().peekable();
+        let LogState { fleet_state, webhooks, erasures, .. } = &self.state;
+        let mut rows = fleet_state.rows().peekable();
         while let Some(row) = rows.next() {
-            let HealthRow::Id(product, first) = row else {
+            let FleetRow::Id(product, first) = row else {
                 let mut extension = storage::EventStateExtension::default();
-                if let HealthRow::Seen(_, _, seen) = &row {
+                if let FleetRow::Seen(_, _, seen) = &row {
                     (extension.checks, extension.history) = (seen.checks.map(checks_out), history_out(&seen.history));
                 }
                 write(self.row_out(row), extension)?;
@@ -209,13 +209,13 @@ impl Frozen for FrozenEvents {
             };
             let mut ids = first.to_vec();
             while ids.len() < IDS_PER_RECORD * first.len()
-                && let Some(HealthRow::Id(_, id)) = rows.next_if(|row| matches!(row, HealthRow::Id(of, _) if *of == product))
+                && let Some(FleetRow::Id(_, id)) = rows.next_if(|row| matches!(row, FleetRow::Id(of, _) if *of == product))
             {
                 ids.extend_from_slice(&id);
             }
             write(ids_out(product.as_ref(), ids, false), Default::default())?;
         }
-        if !health.is_intact() {
+        if !fleet_state.is_intact() {
             return Err(io::Error::other("cannot read the fleet store"));
         }
         webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone()), Default::default()))?;
@@ -228,36 +228,38 @@ fn ids_out(product: Option<&ProductId>, ids: Vec<u8>, was_deleted: bool) -> Kind
 }
 
 impl FrozenEvents {
-    fn row_out(&self, row: HealthRow) -> Kind {
+    fn row_out(&self, row: FleetRow) -> Kind {
         match row {
-            HealthRow::Arrivals(arrivals) => Kind::Meta(storage::EventStateMeta {
+            FleetRow::Arrivals(arrivals) => Kind::Meta(storage::EventStateMeta {
                 log_time_ms: self.state.log_time.as_millis(),
                 arrivals,
                 erasures: self.state.erasures.generation,
                 min_reader: if self.state.erasures.generation > 0 { FORMAT } else { FIRST_FORMAT },
                 ..new_meta(self.cluster_id, self.epoch)
             }),
-            HealthRow::Id(product, id) => ids_out(product.as_ref(), id.to_vec(), false),
-            HealthRow::DeletedIds(product) => ids_out(Some(&product), Vec::new(), true),
-            HealthRow::Register(key, Register { revision, value }) => {
+            FleetRow::Id(product, id) => ids_out(product.as_ref(), id.to_vec(), false),
+            FleetRow::DeletedIds(product) => ids_out(Some(&product), Vec::new(), true),
+            FleetRow::Register(key, Register { revision, value }) => {
                 Kind::Register(storage::Register { key, revision, value: Bytes::from_owner(value) })
             }
-            HealthRow::Seen(product, device, seen) => Kind::Seen(seen_out(&product, &device, &seen)),
-            HealthRow::RollBack(product, bundle, device) => Kind::RollBack(storage::RollBack {
+            FleetRow::Seen(product, device, seen) => Kind::Seen(seen_out(&product, &device, &seen)),
+            FleetRow::RollBack(product, bundle, device) => Kind::RollBack(storage::RollBack {
                 product: product.to_string(),
                 bundle: bundle.to_string(),
                 device: device.to_string(),
             }),
-            HealthRow::Release(release, product, bundle) => Kind::Release(storage::AttemptedRelease {
+            FleetRow::Release(release, product, bundle) => Kind::Release(storage::AttemptedRelease {
                 release: release.to_string(),
                 product: product.to_string(),
                 bundle: bundle.to_string(),
             }),
-            HealthRow::Code(release, code, reports) => Kind::Code(code_out(&release, code, reports)),
-            HealthRow::Trial(release, device, trial) => {
-                Kind::Attempt(storage::Attempt { release: release.to_string(), device: device.to_string(), ..trial_out(trial) })
-            }
-            HealthRow::Troubles(release, troubles) => {
+            FleetRow::Code(release, code, reports) => Kind::Code(code_out(&release, code, reports)),
+            FleetRow::Attempt(release, device, attempt) => Kind::Attempt(storage::Attempt {
+                release: release.to_string(),
+                device: device.to_string(),
+                ..attempt_out(attempt)
+            }),
+            FleetRow::Troubles(release, troubles) => {
                 let (hours, millionths) = troubles.hours.into_iter().unzip();
                 Kind::Troubles(storage::ReleaseTroubles {
                     release: release.to_string(),
@@ -269,7 +271,7 @@ impl FrozenEvents {
                     millionths,
                 })
             }
-            HealthRow::Forgotten(release, stage, counted) => Kind::Forgotten(storage::ForgottenAttempts {
+            FleetRow::Forgotten(release, stage, counted) => Kind::Forgotten(storage::ForgottenAttempts {
                 release: release.to_string(),
                 stage,
                 attempted: counted.attempted,
@@ -278,7 +280,7 @@ impl FrozenEvents {
                 rolled_back: counted.rolled_back,
                 running: counted.running,
             }),
-            HealthRow::Version(change) => Kind::Version(storage::VersionDevices {
+            FleetRow::Version(change) => Kind::Version(storage::VersionDevices {
                 product: change.product.to_string(),
                 release: release_out(change.runs.as_ref()),
                 hour: change.hour,
@@ -312,7 +314,7 @@ pub(crate) fn decode_snapshot(
             Kind::Webhook(webhook) => drop(state.webhooks.insert(webhook.id.clone(), webhook)),
             Kind::Erasure(erasure) => state.erasures.restore(&erasure).map_err(invalid)?,
             evidence => rows_in(evidence, extension)
-                .and_then(|rows| rows.into_iter().try_for_each(|row| state.health.restore(row)))
+                .and_then(|rows| rows.into_iter().try_for_each(|row| state.fleet_state.restore(row)))
                 .map_err(invalid)?,
         }
         flush(&mut state);
@@ -380,13 +382,13 @@ fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp
     Ok(Timestamp::from_millis(meta.log_time_ms))
 }
 
-fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<HealthRow>, String> {
+fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<FleetRow>, String> {
     Ok(vec![match kind {
         // These are not part of the evidence.
         Kind::Webhook(_) | Kind::Erasure(_) => return Ok(Vec::new()),
-        Kind::Register(row) => HealthRow::Register(row.key, Register { revision: row.revision, value: row.value[..].into() }),
-        Kind::Ids(ids) if ids.was_deleted => HealthRow::DeletedIds(ProductId::new(&ids.product).map_err(describe)?),
-        Kind::Meta(meta) => HealthRow::Arrivals(meta.arrivals),
+        Kind::Register(row) => FleetRow::Register(row.key, Register { revision: row.revision, value: row.value[..].into() }),
+        Kind::Ids(ids) if ids.was_deleted => FleetRow::DeletedIds(ProductId::new(&ids.product).map_err(describe)?),
+        Kind::Meta(meta) => FleetRow::Arrivals(meta.arrivals),
         Kind::Ids(ids) => {
             let (chunks, rest) = ids.ids.as_chunks::<16>();
             if !rest.is_empty() {
@@ -394,22 +396,22 @@ fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<He
             }
             let product =
                 Some(&ids.product[..]).filter(|name| !name.is_empty()).map(ProductId::new).transpose().map_err(describe)?;
-            return Ok(chunks.iter().map(|id| HealthRow::Id(product.clone(), *id)).collect());
+            return Ok(chunks.iter().map(|id| FleetRow::Id(product.clone(), *id)).collect());
         }
         Kind::Seen(seen) => seen_in(&seen, extension)?,
         Kind::RollBack(row) => {
             let product = ProductId::new(&row.product).map_err(describe)?;
-            HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(describe)?, device_in(&row.device)?)
+            FleetRow::RollBack(product, BundleId::new(&row.bundle).map_err(describe)?, device_in(&row.device)?)
         }
         Kind::Release(row) => {
             let release = ReleaseId::new(&row.release).map_err(describe)?;
             let product = ProductId::new(&row.product).map_err(describe)?;
-            HealthRow::Release(release, product, BundleId::new(&row.bundle).map_err(describe)?)
+            FleetRow::Release(release, product, BundleId::new(&row.bundle).map_err(describe)?)
         }
         Kind::Code(code) => code_in(code)?,
         Kind::Attempt(attempt) => {
             let (release, device) = (ReleaseId::new(&attempt.release).map_err(describe)?, device_in(&attempt.device)?);
-            HealthRow::Trial(release, device, trial_in(attempt)?)
+            FleetRow::Attempt(release, device, attempt_in(attempt)?)
         }
         Kind::Troubles(row) => {
             if row.hours.len() != row.millionths.len() {
@@ -418,7 +420,7 @@ fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<He
             let release = ReleaseId::new(&row.release).map_err(describe)?;
             let storage::ReleaseTroubles { crashes, restarts, run_minutes, compared, hours, millionths, .. } = row;
             let hours = hours.into_iter().zip(millionths).collect();
-            HealthRow::Troubles(release, CrashStats { crashes, restarts, run_minutes, compared, hours })
+            FleetRow::Troubles(release, CrashStats { crashes, restarts, run_minutes, compared, hours })
         }
         Kind::Forgotten(forgotten) => {
             let counted = Outcomes {
@@ -429,9 +431,9 @@ fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<He
                 running: forgotten.running,
                 silent: 0,
             };
-            HealthRow::Forgotten(ReleaseId::new(&forgotten.release).map_err(describe)?, forgotten.stage, counted)
+            FleetRow::Forgotten(ReleaseId::new(&forgotten.release).map_err(describe)?, forgotten.stage, counted)
         }
-        Kind::Version(version) => HealthRow::Version(VersionChange {
+        Kind::Version(version) => FleetRow::Version(VersionChange {
             product: ProductId::new(&version.product).map_err(describe)?,
             runs: release_in(&version.release)?,
             hour: version.hour,
@@ -460,7 +462,7 @@ fn seen_out(product: &ProductId, device: &DeviceKey, seen: &Seen) -> storage::Se
     }
 }
 
-fn seen_in(stored: &storage::SeenDevice, extension: storage::EventStateExtension) -> Result<HealthRow, String> {
+fn seen_in(stored: &storage::SeenDevice, extension: storage::EventStateExtension) -> Result<FleetRow, String> {
     let (product, device) = (ProductId::new(&stored.product).map_err(describe)?, device_in(&stored.device)?);
     let attributes = stored.attributes.iter().map(|fact| (fact.name.as_str(), fact.value.as_str()));
     let facts = SeenFacts::new(attributes, BTreeSet::from_iter(stored.tags.iter().map(String::as_str)));
@@ -473,7 +475,7 @@ fn seen_in(stored: &storage::SeenDevice, extension: storage::EventStateExtension
         history: history_in(extension.history),
         ..Seen::new(Timestamp::from_millis(stored.at_ms), facts)
     };
-    Ok(HealthRow::Seen(product, device, seen))
+    Ok(FleetRow::Seen(product, device, seen))
 }
 
 fn code_out(release: &ReleaseId, code: String, reports: Reports) -> storage::FailureCode {
@@ -490,12 +492,12 @@ fn code_out(release: &ReleaseId, code: String, reports: Reports) -> storage::Fai
     }
 }
 
-fn code_in(code: storage::FailureCode) -> Result<HealthRow, String> {
+fn code_in(code: storage::FailureCode) -> Result<FleetRow, String> {
     let release = ReleaseId::new(&code.release).map_err(describe)?;
     let mut reports = Reports { count: code.count, first: moment_in(code.first)?, reporters: imbl::OrdMap::new() };
     for row in code.reporters {
         let devices = row.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
         reports.reporters.insert(row.stage, devices);
     }
-    Ok(HealthRow::Code(release, code.code, reports))
+    Ok(FleetRow::Code(release, code.code, reports))
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tidegate_controller::{Health, is_gate_failure};
+use tidegate_controller::is_gate_failure;
+use tidegate_fleet::FleetState;
 use tidegate_machine::Code;
 use tidegate_model::{Command, HoldKind, Spec};
 use tidegate_platform::{Backoff, BootTime};
@@ -105,7 +106,7 @@ enum StepResult {
 impl Events {
     /// Proposes due steps until none is left or a round makes no progress.
     async fn run_pass(self: &Arc<Self>, retries: &mut StepRetries) -> Next {
-        let arrivals = || self.records.with_replicated(Health::arrivals);
+        let arrivals = || self.records.with_replicated(FleetState::arrivals);
         let (arrivals_before, mut computed_for) = (arrivals(), Duration::ZERO);
         for _ in 0..CONTROLLER_ROUNDS_MAX {
             let Ok(Round { due, waiting, wait, config_version, began_at, took }) = self.evaluate(retries.clone()).await else {
@@ -205,12 +206,12 @@ impl Events {
         let instant = Instant::now();
         let clock = Arc::clone(&self.replica.platform.clock);
         let is_log_full = self.log.status().is_disk_low;
-        let round = self.with_controller("controller pass", move |controller, state, health, now| {
+        let round = self.with_controller("controller pass", move |controller, state, fleet_state, now| {
             controller.is_log_full = is_log_full;
             let began_at = clock.boot();
             let is_waiting = |command: &Command| retries.is_waiting(command, instant) && !is_verdict(command);
-            let (waiting, due): (Vec<_>, Vec<_>) = controller.due(state, health, now).into_iter().partition(is_waiting);
-            let next = if due.is_empty() { controller.next_due(state, health, now) } else { None };
+            let (waiting, due): (Vec<_>, Vec<_>) = controller.due(state, fleet_state, now).into_iter().partition(is_waiting);
+            let next = if due.is_empty() { controller.next_due(state, fleet_state, now) } else { None };
             let wait = next.map(|at| Duration::from_millis(at.since(now).as_millis()));
             Round { due, waiting, wait, config_version: state.config_version(), began_at, took: clock.boot().since(began_at) }
         });

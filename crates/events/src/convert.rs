@@ -1,8 +1,7 @@
 //! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
-use tidegate_controller::{
-    CellProgress, CheckTiming, Event, EventKind, FailurePhase, Progress, ReleaseFinder, ReportedRelease, Sighting, StageProgress,
-};
+use tidegate_controller::{CellProgress, Progress, StageProgress};
+use tidegate_fleet::{CheckTiming, Event, EventKind, FailurePhase, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_gateway::event_rules;
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::admin::v1 as admin;

@@ -4,9 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use prometheus_client::registry::Registry;
 use tidegate_consensus::Handle;
+use tidegate_controller::Controller;
 use tidegate_controller::limits::SCAN_ROWS_MAX;
 use tidegate_controller::status::RecentWaits;
-use tidegate_controller::{Controller, Health};
+use tidegate_fleet::FleetState;
 use tidegate_gateway::Sightings;
 use tidegate_machine::State;
 use tidegate_model::Timestamp;
@@ -101,7 +102,7 @@ impl Events {
 
     /// What this node knows about devices. Valid only if it [is loaded](Self::is_loaded).
     #[must_use]
-    pub fn evidence(&self) -> Health {
+    pub fn evidence(&self) -> FleetState {
         self.records.replicated()
     }
 
@@ -115,17 +116,17 @@ impl Events {
     pub(crate) async fn with_controller<T: Send + 'static>(
         self: &Arc<Self>,
         name: &'static str,
-        work: impl FnOnce(&mut Controller, &State, &Health, Timestamp) -> T + Send + 'static,
+        work: impl FnOnce(&mut Controller, &State, &FleetState, Timestamp) -> T + Send + 'static,
     ) -> Result<T> {
         self.ensure_loaded().await?;
         let (service, mut shared) = (Arc::clone(self), self.controller.lock().await);
         let run = move || {
-            let (controller, result) = service.with_inputs(|state, health, now| {
+            let (controller, result) = service.with_inputs(|state, fleet_state, now| {
                 // Taken out, so that a panic or a failed read leaves a new controller and not a half-updated one.
                 let mut controller = std::mem::take(&mut *shared);
                 controller.scan_rows_max = Some(SCAN_ROWS_MAX);
                 controller.outage = service.latest_outage(now);
-                let result = work(&mut controller, state, health, now);
+                let result = work(&mut controller, state, fleet_state, now);
                 (controller, result)
             })?;
             if service.replica.is_leader() {
@@ -137,7 +138,7 @@ impl Events {
     }
 
     /// Runs `work` on the current state and evidence. Fails if either was unusable at any time during it.
-    pub(crate) fn with_inputs<T>(&self, work: impl FnOnce(&State, &Health, Timestamp) -> T) -> Result<T> {
+    pub(crate) fn with_inputs<T>(&self, work: impl FnOnce(&State, &FleetState, Timestamp) -> T) -> Result<T> {
         let published = self.replica.published()?;
         let faults = self.fault_count();
         self.require_loaded()?;
@@ -174,15 +175,16 @@ impl Events {
 
     /// Reads the registers. Fails if the fleet store has failed, because every register would then seem not to exist.
     pub fn read_registers<T>(&self, read: impl FnOnce(Registers<'_>) -> T) -> Result<T> {
-        let result = self.records.with_replicated(|health| read(Registers(health)));
+        let result = self.records.with_replicated(|fleet_state| read(Registers(fleet_state)));
         self.require_loaded().map(|()| result)
     }
 
     /// Compare-and-set of a register; `false` on a conflict. After an error the write may still take effect.
     pub async fn write_register(&self, write: RegisterWrite) -> Result<bool> {
         self.ensure_loaded().await?;
-        self.records
-            .with_replicated(|health| check_register(&self.replica.snapshots.load().state, health, &write, &self.shed))?;
+        self.records.with_replicated(|fleet_state| {
+            check_register(&self.replica.snapshots.load().state, fleet_state, &write, &self.shed)
+        })?;
         let response = self.ingest(Evidence { registers: vec![write], ..Evidence::default() }).await?;
         match response.answers.last() {
             Some(&registers::status::WRITTEN) => Ok(true),

@@ -44,7 +44,7 @@ impl Events {
     /// After a failure, the next tick tries again.
     async fn expire_attempts(&self) -> Option<()> {
         let at = self.replica.decision_time();
-        let expired = |state| self.records.with_replicated(|health| expired_attempts(state, health, at));
+        let expired = |state| self.records.with_replicated(|fleet_state| expired_attempts(state, fleet_state, at));
         let local = self.replica.published().ok()?;
         if expired(&local.state).is_empty() {
             return Some(());
@@ -59,13 +59,13 @@ impl Events {
     async fn expire_devices(&self, product: &ProductId) -> Option<()> {
         let mut last: Option<DeviceKey> = None;
         loop {
-            let (published, health) =
+            let (published, fleet_state) =
                 (self.replica.published().ok().filter(|_| self.replica.is_fresh())?, self.records.replicated());
             let (at, retention) = (self.replica.decision_time(), published.state.fleet_limits(product).device_retention?);
             let cutoff_ms = at.as_millis().saturating_sub_unsigned(retention.as_millis());
             let (of, cutoff) = (product.clone(), Timestamp::from_millis(cutoff_ms));
             let scan = move || -> Vec<(DeviceKey, bool)> {
-                inactive_devices(published.state.catalog(), &health, &of, last, cutoff).take(REMOVAL_DEVICES_MAX).collect()
+                inactive_devices(published.state.catalog(), &fleet_state, &of, last, cutoff).take(REMOVAL_DEVICES_MAX).collect()
             };
             let page = self.replica.blocking("inactive devices", scan).await.ok()?;
             let Some((key, _)) = page.last() else { return Some(()) };

@@ -1,8 +1,8 @@
 //! Encodes and decodes the parts of devices and attempts that the event log and the fleet store have in common.
 
-use tidegate_controller::health::rows::{Moment, Outcome, Trial};
-use tidegate_controller::health::{History, MetricSeries, Metrics, Sample, Skip};
-use tidegate_controller::{Checks, Ending};
+use tidegate_fleet::rows::{Attempt, Moment, Outcome};
+use tidegate_fleet::{Checks, Ending};
+use tidegate_fleet::{History, MetricSeries, Metrics, Sample, Skip};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::{Invalid, ReleaseId, Span, Timestamp};
 use tidegate_proto::device::v1::InstallEventKind;
@@ -80,7 +80,7 @@ fn series_in(stored: storage::DeviceMetric) -> MetricSeries {
 }
 
 /// An attempt without its release and device.
-pub(crate) fn trial_out(trial: Trial) -> storage::Attempt {
+pub(crate) fn attempt_out(attempt: Attempt) -> storage::Attempt {
     let outcome = |outcome: Outcome| storage::AttemptOutcome {
         ending: match outcome.ending {
             Ending::Succeeded => InstallEventKind::Succeeded,
@@ -96,21 +96,21 @@ pub(crate) fn trial_out(trial: Trial) -> storage::Attempt {
     storage::Attempt {
         release: String::new(),
         device: String::new(),
-        first_in: trial.first_in,
-        attempted_in: trial.attempted_in,
-        outcomes: trial.outcomes.into_iter().map(outcome).collect(),
-        failures_ms: trial.failures.into_iter().map(Timestamp::as_millis).collect(),
-        heard_at_ms: trial.reported_at.map(Timestamp::as_millis),
-        before: release_out(trial.before.as_ref()),
-        is_downloading: trial.is_downloading,
-        began_at_ms: trial.began_at.map(Timestamp::as_millis),
-        rebooted_at_ms: trial.rebooted_at.map(Timestamp::as_millis),
-        is_deferred: trial.is_deferred,
-        crashes: trial.crashes.into_iter().filter_map(moment_out).collect(),
+        first_in: attempt.first_in,
+        attempted_in: attempt.attempted_in,
+        outcomes: attempt.outcomes.into_iter().map(outcome).collect(),
+        failures_ms: attempt.failures.into_iter().map(Timestamp::as_millis).collect(),
+        heard_at_ms: attempt.reported_at.map(Timestamp::as_millis),
+        before: release_out(attempt.before.as_ref()),
+        is_downloading: attempt.is_downloading,
+        began_at_ms: attempt.began_at.map(Timestamp::as_millis),
+        rebooted_at_ms: attempt.rebooted_at.map(Timestamp::as_millis),
+        is_deferred: attempt.is_deferred,
+        crashes: attempt.crashes.into_iter().filter_map(moment_out).collect(),
     }
 }
 
-pub(crate) fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
+pub(crate) fn attempt_in(attempt: storage::Attempt) -> Result<Attempt, String> {
     let outcome = |outcome: storage::AttemptOutcome| {
         let ending = match InstallEventKind::try_from(outcome.ending) {
             Ok(InstallEventKind::Succeeded) => Ending::Succeeded,
@@ -127,7 +127,7 @@ pub(crate) fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
             is_download_error: outcome.is_download_error,
         })
     };
-    Ok(Trial {
+    Ok(Attempt {
         first_in: attempt.first_in,
         attempted_in: attempt.attempted_in,
         outcomes: attempt.outcomes.into_iter().map(outcome).collect::<Result<_, String>>()?,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_platform::Platform;
 use tidegate_store::{IsGarbage, SortedStore, SortedView};
 use tokio::sync::watch;
@@ -40,7 +40,7 @@ pub(crate) struct FleetStores {
     pub(crate) last_number: Arc<AtomicU64>,
 }
 
-/// The store of one [`Health`] and its later versions.
+/// The store of one [`FleetState`] and its later versions.
 pub(crate) struct FleetStore {
     stores: FleetStores,
     path: PathBuf,
@@ -120,7 +120,7 @@ impl FleetStores {
         let store = self.store_at(path);
         let state = stored_state::read(self.cached(files.view()), Arc::clone(&self.fault), self.cluster_id, epoch)?;
         self.usage.0.store(files.bytes(), Ordering::Relaxed);
-        store.writes().is_garbage = Some(garbage_of(&state.health));
+        store.writes().is_garbage = Some(garbage_of(&state.fleet_state));
         store.files.get_or_init(|| files);
         Ok((state, store))
     }
@@ -188,7 +188,7 @@ impl FleetStore {
     pub(crate) fn write_sealed(&self, replace: impl FnOnce(CachedView)) -> io::Result<()> {
         let Writes { sealed, is_garbage } = &mut *self.writes();
         let Some(state) = sealed else { return Ok(()) };
-        if !state.health.is_intact() || self.is_closed.load(Ordering::SeqCst) {
+        if !state.fleet_state.is_intact() || self.is_closed.load(Ordering::SeqCst) {
             return Err(io::Error::other("the fleet store has failed or was closed"));
         }
         let files = self.files().map_or_else(|| self.create(), Ok)?;
@@ -197,7 +197,7 @@ impl FleetStore {
         let row = stored_state::encode(state, self.stores.cluster_id, self.stores.epoch);
         // This row is rewritten each time, so it must not outweigh the others.
         let flush_at = row.as_ref().map_or(0, |(_, value)| value.len()).max(self.write_path.buffer_bytes);
-        let (rows, garbage) = (state.stored.iter().flat_map(|rows| rows.sealed.range(&[])), garbage_of(&state.health));
+        let (rows, garbage) = (state.stored.iter().flat_map(|rows| rows.sealed.range(&[])), garbage_of(&state.fleet_state));
         // The rows of an erased product must not reach the disk.
         let rows = rows.filter(|(key, value)| !garbage(key, value.unwrap_or_default()));
         let rows = rows.map(|(key, value)| (key.to_vec(), value.map(<[u8]>::to_vec)));
@@ -294,7 +294,7 @@ fn report(fault: &RunFault, action: &str, error: &io::Error) {
     }
 }
 
-fn garbage_of(health: &Health) -> IsGarbage {
-    let garbage = health.garbage();
+fn garbage_of(fleet_state: &FleetState) -> IsGarbage {
+    let garbage = fleet_state.garbage();
     Arc::new(move |key, value| row_format::is_garbage(&garbage, key, value))
 }

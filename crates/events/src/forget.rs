@@ -39,10 +39,10 @@ impl Events {
     /// Those of the devices that have state, or may have archived events.
     async fn with_data(&self, product: &ProductId, mut devices: Vec<DeviceKey>) -> Result<Vec<DeviceKey>> {
         self.sync_registers().await?;
-        let (product, health, archive) = (product.clone(), self.evidence(), Arc::clone(&self.archive));
+        let (product, fleet_state, archive) = (product.clone(), self.evidence(), Arc::clone(&self.archive));
         let select = move || {
             let query = |device: &DeviceKey| KeyQuery::new(device.as_str().as_bytes(), Some(product.as_str().as_bytes()));
-            devices.retain(|device| health.has_device(&product, device) || archive.store.may_contain(query(device)));
+            devices.retain(|device| fleet_state.has_device(&product, device) || archive.store.may_contain(query(device)));
             devices
         };
         let devices = self.replica.blocking("devices to forget", select).await?;
@@ -60,7 +60,7 @@ impl Events {
         let _is_current = self.sync_registers().await.is_ok();
         let published = self.replica.read_linearizable().await?;
         for product in products.iter().filter(|product| published.state.catalog().products().get(*product).is_none()) {
-            if self.records.with_replicated(|health| health.has_product(product)) {
+            if self.records.with_replicated(|fleet_state| fleet_state.has_product(product)) {
                 self.erase(Removal { product: product.to_string(), is_whole_product: true, ..Removal::default() }).await?;
             }
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_model::Timestamp;
 use tidegate_proto::storage::v1::WebhookState;
 
@@ -15,8 +15,8 @@ pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
 /// The state of the event log at one index. A clone is cheap.
 #[derive(Clone, Default)]
 pub(crate) struct LogState {
-    pub(crate) health: Health,
-    /// The encoded rows that `health` reads; `None` until the fleet store begins its first write.
+    pub(crate) fleet_state: FleetState,
+    /// The encoded rows that `fleet_state` reads; `None` until the fleet store begins its first write.
     pub(crate) stored: Option<Arc<StoredRows>>,
     pub(crate) webhooks: WebhookStates,
     pub(crate) erasures: Erasures,

@@ -7,7 +7,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
 use hashbrown::HashTable;
-use tidegate_controller::health::tables::overlay;
+use tidegate_fleet::tables::overlay;
 
 /// A sorted map whose clone is a cheap snapshot. A row without a value is deleted.
 #[derive(Clone, Default)]

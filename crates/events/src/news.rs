@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::{Event, Health, RuleAttributes};
+use tidegate_fleet::{Event, FleetState, RuleAttributes};
 use tidegate_gateway::refresh_interval;
 use tidegate_model::presence::Tracking;
 use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, withdrawal};
@@ -13,7 +13,7 @@ use crate::convert::{SightingReader, TimedSighting};
 /// Compares the sightings of one batch, in order, with the evidence before it.
 pub(crate) struct NewsFilter<'a> {
     catalog: &'a Catalog,
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     at: Timestamp,
     /// Devices with news earlier in the batch. A return to their stored state is news too.
     changed: BTreeSet<(ProductId, DeviceKey)>,
@@ -32,14 +32,14 @@ pub(crate) struct News {
 }
 
 impl<'a> NewsFilter<'a> {
-    pub(crate) fn new(catalog: &'a Catalog, health: &'a Health, at: Timestamp) -> Self {
+    pub(crate) fn new(catalog: &'a Catalog, fleet_state: &'a FleetState, at: Timestamp) -> Self {
         let (changed, tracking, contact_intervals, rule_attributes) = Default::default();
-        Self { catalog, health, at, changed, tracking, contact_intervals, rule_attributes }
+        Self { catalog, fleet_state, at, changed, tracking, contact_intervals, rule_attributes }
     }
 
     /// A sighting is news if it implies an outcome, a gate awaits it, or the device is new, has changed, or would soon count as inactive or absent.
     pub(crate) fn assess(&mut self, TimedSighting { sighting, checked_at, keeps_changing }: &mut TimedSighting) -> Option<News> {
-        let inferred = self.health.reconcile(self.catalog, sighting, *checked_at, self.at);
+        let inferred = self.fleet_state.reconcile(self.catalog, sighting, *checked_at, self.at);
         let product = self.catalog.products().get(&sighting.product);
         let tracking = self.tracking.get_or_insert_with(|| Tracking::by_product(self.catalog)).get(&sighting.product).copied();
         let usual = product.map_or(Span::ZERO, |product| refresh_interval(&product.body));
@@ -54,11 +54,17 @@ impl<'a> NewsFilter<'a> {
         let relevant = keeps_changing.then(|| {
             let read = self.rule_attributes.entry(sighting.product.clone());
             read.or_insert_with_key(|product| RuleAttributes::of(self.catalog, product))
-                .without_other_changes(self.health, sighting)
+                .without_other_changes(self.fleet_state, sighting)
         });
         if inferred.is_none()
             && !self.changed.contains(&device)
-            && !self.health.is_informative(self.catalog, relevant.as_ref().unwrap_or(sighting), self.at, refresh_ms)
+            && !tidegate_controller::is_informative(
+                self.fleet_state,
+                self.catalog,
+                relevant.as_ref().unwrap_or(sighting),
+                self.at,
+                refresh_ms,
+            )
         {
             return None;
         }
@@ -94,12 +100,12 @@ mod tests {
 
     /// The evidence has `d1` in `eu`.
     fn check(minutes_later: u64, batch: &[&str], expected: &[&str]) {
-        let (mut catalog, mut health) = (Catalog::default(), Health::new());
+        let (mut catalog, mut fleet_state) = (Catalog::default(), FleetState::new());
         let (created, body) = (Created { config_version: 1, seq: 0 }, Product::new(ProductId::new("os").unwrap()));
         catalog.apply(&CatalogChange::Put(Object::Product(Arc::new(Stored { version: 1, created, body }))));
-        health.record_sighting(&sightings_in(vec![sighting("d1 eu")], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
+        fleet_state.record_sighting(&sightings_in(vec![sighting("d1 eu")], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
         let all = |texts: &[&str]| texts.iter().copied().map(sighting).collect::<Vec<_>>();
-        let filter = NewsFilter::new(&catalog, &health, SEEN_AT.plus(Span::from_secs(minutes_later * 60)));
+        let filter = NewsFilter::new(&catalog, &fleet_state, SEEN_AT.plus(Span::from_secs(minutes_later * 60)));
         assert_eq!(filter.select(all(batch)), all(expected));
     }
 
@@ -111,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_device_that_keeps_changing_is_news_only_for_attributes_that_rules_read() {
-        let (mut catalog, mut health, os) = (Catalog::default(), Health::new(), ProductId::new("os").unwrap());
+        let (mut catalog, mut fleet_state, os) = (Catalog::default(), FleetState::new(), ProductId::new("os").unwrap());
         let created = Created { config_version: 1, seq: 0 };
         let rule = Selector { attributes: [("site".to_owned(), ["b".to_owned()].into())].into(), ..Selector::default() };
         let cohort = Cohort { rules: vec![rule], ..Cohort::new(CohortId::new("b").unwrap(), os.clone()) };
@@ -121,7 +127,7 @@ mod tests {
             let value = |name: &str| (name.to_owned(), (name == changed).to_string());
             wire::Sighting { attributes: ["uptime", "site", "model"].map(value).into(), keeps_changing, ..sighting("d1 eu") }
         };
-        health.record_sighting(&sightings_in(vec![reporting("", false)], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
+        fleet_state.record_sighting(&sightings_in(vec![reporting("", false)], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
         for (changed, keeps_changing, hours, is_news) in [
             ("uptime", true, 0, false),
             ("uptime", true, 6, true),
@@ -129,7 +135,7 @@ mod tests {
             ("site", true, 0, true),
             ("model", true, 0, true),
         ] {
-            let filter = NewsFilter::new(&catalog, &health, SEEN_AT.plus(Span::from_secs(hours * 3_600)));
+            let filter = NewsFilter::new(&catalog, &fleet_state, SEEN_AT.plus(Span::from_secs(hours * 3_600)));
             assert_eq!(
                 filter.select(vec![reporting(changed, keeps_changing)]).len(),
                 usize::from(is_news),

@@ -50,8 +50,9 @@ impl Events {
 
     async fn look_up_progress(self: &Arc<Self>, release: ReleaseId) -> Option<Lookup> {
         let _turn = self.controller.readers.lock().await;
-        let lookup = self
-            .with_controller("progress", move |controller, state, health, now| controller.look_up(state, health, &release, now));
+        let lookup = self.with_controller("progress", move |controller, state, fleet_state, now| {
+            controller.look_up(state, fleet_state, &release, now)
+        });
         lookup.await.ok()?
     }
 
@@ -60,7 +61,7 @@ impl Events {
         let (service, turn) = (Arc::clone(self), self.controller.scanner_turn().await);
         let run = move || {
             let _turn = turn;
-            service.with_inputs(|state, health, now| explain(state, health, &release, now))
+            service.with_inputs(|state, fleet_state, now| explain(state, fleet_state, &release, now))
         };
         self.replica.blocking("progress", run).await.ok()?.ok()?
     }

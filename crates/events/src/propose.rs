@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
-use tidegate_controller::{Attribution, Event, EventKind, Health};
+use tidegate_fleet::{Attribution, Event, EventKind, FleetState};
 use tidegate_machine::State;
 use tidegate_model::{Catalog, RolloutState, Timestamp};
 use tidegate_proto::storage::v1 as storage;
@@ -41,7 +41,7 @@ struct Draft<'a> {
     extension: storage::EventEntryExtension,
     at: Timestamp,
     catalog: &'a Catalog,
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     news: NewsFilter<'a>,
     unnamed: UnnamedReleases,
     attributions: Vec<Attribution>,
@@ -52,15 +52,15 @@ struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    fn new(at: Timestamp, state: &'a State, health: &'a Health) -> Self {
+    fn new(at: Timestamp, state: &'a State, fleet_state: &'a FleetState) -> Self {
         let (entry, catalog) = (codec::new_entry(at), state.catalog());
-        let news = NewsFilter::new(catalog, health, at);
+        let news = NewsFilter::new(catalog, fleet_state, at);
         Self {
             entry,
             extension: storage::EventEntryExtension::default(),
             at,
             catalog,
-            health,
+            fleet_state,
             news,
             unnamed: UnnamedReleases::default(),
             attributions: Vec::new(),
@@ -82,12 +82,12 @@ impl<'a> Draft<'a> {
         for mut event in evidence.events {
             let mut about = read_event(event.clone(), self.at).ok();
             if let Some(read) = &mut about
-                && let Some(release) = self.unnamed.resolve(self.catalog, self.health, read)
+                && let Some(release) = self.unnamed.resolve(self.catalog, self.fleet_state, read)
             {
                 (event.release, event.bundle) = (Some(release.to_string()), None);
                 read.release = Some(release);
             }
-            let about = about.and_then(|event| self.health.attribute(self.catalog, &event, self.at));
+            let about = about.and_then(|event| tidegate_controller::attribute(self.fleet_state, self.catalog, &event, self.at));
             let about = about.map_or(0, |about| self.intern(about));
             self.entry.events.push(storage::TakenInEvent { event: Some(event), about });
         }
@@ -141,15 +141,15 @@ fn build_entries(
     batch: Vec<Incoming>,
     at: Timestamp,
     state: &State,
-    health: &Health,
+    fleet_state: &FleetState,
     shed: &ShedCounter,
 ) -> (Vec<Proposal>, Vec<TimedSighting>) {
-    let mut budget = SightingBudget::new(state, health, shed);
+    let mut budget = SightingBudget::new(state, fleet_state, shed);
     let (mut entries, mut unreported) = (Vec::new(), Vec::new());
-    let mut draft = Draft::new(at, state, health);
+    let mut draft = Draft::new(at, state, fleet_state);
     for request in batch {
         if draft.bytes >= ENTRY_BYTES {
-            entries.push(std::mem::replace(&mut draft, Draft::new(at, state, health)).finish());
+            entries.push(std::mem::replace(&mut draft, Draft::new(at, state, fleet_state)).finish());
         }
         draft.add(request, &mut budget, &mut unreported);
     }
@@ -190,10 +190,11 @@ impl Events {
             batch.iter_mut().flat_map(|request| &mut request.evidence.events).for_each(|event| event.phase = 0);
         }
         let at = self.replica.decision_time();
-        let (entries, unreported) = self.records.with_replicated(|health| {
-            let refused = batch.extract_if(.., |request| is_far_over_quota(&published.state, health, &request.evidence.events));
+        let (entries, unreported) = self.records.with_replicated(|fleet_state| {
+            let refused =
+                batch.extract_if(.., |request| is_far_over_quota(&published.state, fleet_state, &request.evidence.events));
             refused.for_each(|request| drop(request.reply.send(Err(RpcRejection::Busy))));
-            build_entries(batch, at, &published.state, health, &self.shed)
+            build_entries(batch, at, &published.state, fleet_state, &self.shed)
         });
         for (entry, extension, waiters) in entries {
             let is_empty = entry == codec::new_entry(at);
@@ -213,11 +214,13 @@ impl Events {
         let Ok(published) = self.replica.published() else { return };
         for checks in unreported.chunks_mut(INFERRED_PER_ENTRY_MAX) {
             let (entry, ..) = {
-                let (at, catalog, health) = (self.replica.decision_time(), published.state.catalog(), self.records.replicated());
-                let mut draft = Draft::new(at, &published.state, &health);
-                let mut budget = SightingBudget::new(&published.state, &health, &self.shed);
-                let implied =
-                    checks.iter_mut().filter_map(|check| health.reconcile(catalog, &mut check.sighting, check.checked_at, at));
+                let (at, catalog, fleet_state) =
+                    (self.replica.decision_time(), published.state.catalog(), self.records.replicated());
+                let mut draft = Draft::new(at, &published.state, &fleet_state);
+                let mut budget = SightingBudget::new(&published.state, &fleet_state, &self.shed);
+                let implied = checks
+                    .iter_mut()
+                    .filter_map(|check| fleet_state.reconcile(catalog, &mut check.sighting, check.checked_at, at));
                 draft.inferred.extend(implied.filter(|event| budget.admit_inferred(event, at)));
                 draft.finish()
             };

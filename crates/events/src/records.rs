@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_model::Timestamp;
 use tidegate_platform::Spawner;
 use tidegate_proto::storage::v1::WebhookState;
@@ -55,13 +55,13 @@ impl Records {
 
     /// A cheap clone of the event log's evidence.
     #[must_use]
-    pub fn replicated(&self) -> Health {
-        self.current().health.clone()
+    pub fn replicated(&self) -> FleetState {
+        self.current().fleet_state.clone()
     }
 
     /// Reads the event log's evidence, without a clone.
-    pub fn with_replicated<T>(&self, read: impl FnOnce(&Health) -> T) -> T {
-        read(&self.current().health)
+    pub fn with_replicated<T>(&self, read: impl FnOnce(&FleetState) -> T) -> T {
+        read(&self.current().fleet_state)
     }
 
     /// The time of the last entry.
@@ -86,7 +86,7 @@ impl Records {
 
     /// Shows the writer's state to readers, unless a read of the fleet store has failed.
     pub(crate) fn publish(&self, writer: &Writer) {
-        if writer.state.health.is_intact() {
+        if writer.state.fleet_state.is_intact() {
             let next = Arc::new(writer.state.clone());
             // Freed without the readers' lock.
             let _previous = std::mem::replace(&mut *lock(&self.current), next);
@@ -165,7 +165,7 @@ impl Records {
         let (index, digest) = {
             let state = &mut self.writer().state;
             state.next_index = state.next_index.max(index + 1);
-            (state.next_index - 1, state.health.digest())
+            (state.next_index - 1, state.fleet_state.digest())
         };
         let mut digests = lock(&self.digests);
         while digests.back().is_some_and(|(last, _)| *last >= index) {

@@ -1,7 +1,7 @@
 //! Reads the replicated compare-and-set registers. Their values are opaque here; see `register.proto`.
 
 use bytes::Bytes;
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 
 /// The status byte of a write in the response to an entry.
 pub(crate) mod status {
@@ -14,7 +14,7 @@ pub(crate) mod status {
 
 /// The registers at one index of the log.
 #[derive(Clone, Copy)]
-pub struct Registers<'a>(pub(crate) &'a Health);
+pub struct Registers<'a>(pub(crate) &'a FleetState);
 
 impl<'a> Registers<'a> {
     /// The revision and value of a register; 0 and empty if it does not exist.

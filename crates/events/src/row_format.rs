@@ -6,14 +6,12 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use prost::Message as _;
-use tidegate_controller::health::rows::Trial;
-use tidegate_controller::health::tables::{
-    Garbage, IdHash, IndexKey, OpenAttempt, Phase, Register, Seen, SeenFacts, TableId, UnstoredRow,
-};
+use tidegate_fleet::rows::Attempt;
+use tidegate_fleet::tables::{Garbage, IdHash, IndexKey, OpenAttempt, Phase, Register, Seen, SeenFacts, TableId, UnstoredRow};
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
-use crate::field_codec::{checks_in, checks_out, history_in, history_out, release_in, release_out, trial_in, trial_out};
+use crate::field_codec::{attempt_in, attempt_out, checks_in, checks_out, history_in, history_out, release_in, release_out};
 use crate::row_cache::Caching;
 
 /// Bytes of a key before the row's own.
@@ -40,7 +38,7 @@ pub(crate) fn encode(row: UnstoredRow<'_>) -> (Vec<u8>, Option<Vec<u8>>) {
     match row {
         UnstoredRow::Id(table, id, day) => pair(table, id, day),
         UnstoredRow::Device(table, key, seen) => pair(table, key, seen),
-        UnstoredRow::Attempt(table, key, trial) => pair(table, key, trial),
+        UnstoredRow::Attempt(table, key, attempt) => pair(table, key, attempt),
         UnstoredRow::Register(table, key, register) => pair(table, key, register),
         UnstoredRow::Index(table, key, value) => pair(table, key, value),
     }
@@ -194,7 +192,7 @@ impl Row for Arc<Seen> {
     }
 }
 
-impl Row for Arc<Trial> {
+impl Row for Arc<Attempt> {
     type Key = DeviceKey;
     const KIND: u8 = 2;
     /// Every release has new keys, so even a small fleet would fill the cache with misses.
@@ -209,11 +207,11 @@ impl Row for Arc<Trial> {
     }
 
     fn encode(&self) -> Vec<u8> {
-        trial_out(Trial::clone(self)).encode_to_vec()
+        attempt_out(Attempt::clone(self)).encode_to_vec()
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        trial_in(storage::Attempt::decode(bytes).ok()?).ok().map(Self::new)
+        attempt_in(storage::Attempt::decode(bytes).ok()?).ok().map(Self::new)
     }
 }
 

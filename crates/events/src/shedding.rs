@@ -9,8 +9,9 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use prost::Message as _;
-use tidegate_controller::health::register_owner;
-use tidegate_controller::{Event, EventKind, Health, Shedding, Sighting, quota_percent};
+use tidegate_controller::{Shedding, quota_percent};
+use tidegate_fleet::register_owner;
+use tidegate_fleet::{Event, EventKind, FleetState, Sighting};
 use tidegate_gateway::event_rules::EventPriority;
 use tidegate_machine::State;
 use tidegate_model::{DeviceKey, ProductId, Timestamp};
@@ -69,7 +70,7 @@ impl PendingEvents {
     pub(crate) fn next_slice(
         &mut self,
         state: &State,
-        health: &Health,
+        fleet_state: &FleetState,
         at: Timestamp,
         shed: &ShedCounter,
     ) -> Result<Vec<InstallEvent>> {
@@ -77,8 +78,8 @@ impl PendingEvents {
         for (product, priority) in &self.priorities {
             let part = self.events.iter().map(|(_, event)| event).enumerate().filter(|(_, event)| event.product == *product);
             let part: Vec<(usize, &Event)> = part.collect();
-            let room = Room::of(state, health, product);
-            let fitting = room.select(*priority, &part, |event| ends_attempt(state, health, event, at));
+            let room = Room::of(state, fleet_state, product);
+            let fitting = room.select(*priority, &part, |event| ends_attempt(state, fleet_state, event, at));
             if fitting.is_empty() && !part.is_empty() {
                 let kind = match priority {
                     EventPriority::Heartbeat => "heartbeat",
@@ -103,8 +104,8 @@ struct Room {
 }
 
 impl Room {
-    fn of(state: &State, health: &Health, product: &ProductId) -> Self {
-        Self { bytes: health.usage(product).bytes, quota_bytes: state.fleet_limits(product).quota_bytes }
+    fn of(state: &State, fleet_state: &FleetState, product: &ProductId) -> Self {
+        Self { bytes: fleet_state.usage(product).bytes, quota_bytes: state.fleet_limits(product).quota_bytes }
     }
 
     fn admits(self, priority: EventPriority) -> bool {
@@ -154,8 +155,8 @@ impl Room {
 }
 
 /// Whether the event is a success that ends a recorded attempt.
-fn ends_attempt(state: &State, health: &Health, event: &Event, at: Timestamp) -> bool {
-    Shedding::Reports.admits_success(state.catalog(), health, event, at)
+fn ends_attempt(state: &State, fleet_state: &FleetState, event: &Event, at: Timestamp) -> bool {
+    Shedding::Reports.admits_success(state.catalog(), fleet_state, event, at)
 }
 
 /// About what a new device or attempt takes.
@@ -164,19 +165,19 @@ fn row_bytes(event: &Event) -> u64 {
 }
 
 /// The leader's check of forwarded events, in case the forwarding node's evidence is far behind.
-pub(crate) fn is_far_over_quota(state: &State, health: &Health, events: &[InstallEvent]) -> bool {
+pub(crate) fn is_far_over_quota(state: &State, fleet_state: &FleetState, events: &[InstallEvent]) -> bool {
     let products =
         events.chunk_by(|one, next| one.product == next.product).filter_map(|run| ProductId::new(&run[0].product).ok());
-    products.into_iter().any(|product| quota_percent(state, health, &product) >= QUOTA_OVERRUN_PERCENT)
+    products.into_iter().any(|product| quota_percent(state, fleet_state, &product) >= QUOTA_OVERRUN_PERCENT)
 }
 
 /// Refuses a write that its product has no room for. Clients name their reboot groups, so the shared registers have a limit too.
 /// Their refusal names no product.
-pub(crate) fn check_register(state: &State, health: &Health, write: &RegisterWrite, shed: &ShedCounter) -> Result<()> {
+pub(crate) fn check_register(state: &State, fleet_state: &FleetState, write: &RegisterWrite, shed: &ShedCounter) -> Result<()> {
     let owner = register_owner(&write.key);
     let is_admitted = match &owner {
-        Some(product) => Shedding::of(state, health, product).admits_register(health, &write.key, &write.value),
-        None => health.shared_bytes() < SHARED_REGISTERS_BYTES_MAX || is_reserved(write),
+        Some(product) => Shedding::of(state, fleet_state, product).admits_register(fleet_state, &write.key, &write.value),
+        None => fleet_state.shared_bytes() < SHARED_REGISTERS_BYTES_MAX || is_reserved(write),
     };
     if !is_admitted {
         let product = owner.as_ref().map_or("", ProductId::as_str);
@@ -198,15 +199,15 @@ fn is_reserved(write: &RegisterWrite) -> bool {
 /// Admits the sightings of one batch and the events that they imply, on the leader.
 pub(crate) struct SightingBudget<'a> {
     state: &'a State,
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     shed: &'a ShedCounter,
     /// The size of each product, including what was admitted so far.
     bytes: BTreeMap<ProductId, u64>,
 }
 
 impl<'a> SightingBudget<'a> {
-    pub(crate) const fn new(state: &'a State, health: &'a Health, shed: &'a ShedCounter) -> Self {
-        Self { state, health, shed, bytes: BTreeMap::new() }
+    pub(crate) const fn new(state: &'a State, fleet_state: &'a FleetState, shed: &'a ShedCounter) -> Self {
+        Self { state, fleet_state, shed, bytes: BTreeMap::new() }
     }
 
     /// Whether to record a sighting. Without room, a known device keeps its previous attributes, and a new one is refused.
@@ -216,14 +217,16 @@ impl<'a> SightingBudget<'a> {
         if self.state.catalog().products().get(product).is_none() {
             return false;
         }
-        let bytes = self.bytes.entry(product.clone()).or_insert_with(|| self.health.usage(product).bytes);
-        let growth = self.health.growth(sighting);
+        let bytes = self.bytes.entry(product.clone()).or_insert_with(|| self.fleet_state.usage(product).bytes);
+        let growth = self.fleet_state.growth(sighting);
         if growth == 0 || Shedding::at(*bytes, self.state.fleet_limits(product).quota_bytes) < Shedding::Reports {
             *bytes += growth;
             return true;
         }
         self.shed.count(product.as_str(), "sighting", 1);
-        let Some(Sighting { attributes, tags, .. }) = self.health.last_sighting(product, &sighting.device) else { return false };
+        let Some(Sighting { attributes, tags, .. }) = self.fleet_state.last_sighting(product, &sighting.device) else {
+            return false;
+        };
         (sighting.attributes, sighting.tags) = (attributes, tags);
         true
     }
@@ -231,12 +234,12 @@ impl<'a> SightingBudget<'a> {
     /// Whether to record an inferred success or rollback. It has the level of a reported one, so that a gate does not count successes while
     /// failure reports are refused. A later sighting repeats a refused one.
     pub(crate) fn admit_inferred(&mut self, event: &Event, at: Timestamp) -> bool {
-        let stored = Room::of(self.state, self.health, &event.product);
+        let stored = Room::of(self.state, self.fleet_state, &event.product);
         let bytes = self.bytes.entry(event.product.clone()).or_insert(stored.bytes);
         let room = Room { bytes: *bytes, ..stored };
         let (is_admitted, new_row_bytes) = if event.kind != EventKind::Succeeded {
             (room.admits(EventPriority::Failure), 0)
-        } else if ends_attempt(self.state, self.health, event, at) {
+        } else if ends_attempt(self.state, self.fleet_state, event, at) {
             (room.admits_success(), 0)
         } else {
             (room.admits(EventPriority::Progress), row_bytes(event))

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_gateway::admission::{Admitted, Discard};
 use tidegate_model::identity::ISSUER_ATTRIBUTE;
 use tidegate_model::{DeviceKey, ProductId};
@@ -30,7 +30,7 @@ impl Events {
                 Ok(Admitted::Proven) => drop(proven.insert(sender)),
                 Ok(Admitted::Unproven(cause))
                     if proven.contains(&sender)
-                        || self.records.with_replicated(|health| has_shown_credential(health, sender)) =>
+                        || self.records.with_replicated(|fleet_state| has_shown_credential(fleet_state, sender)) =>
                 {
                     *verdict = Err(Discard::Unauthenticated(cause));
                 }
@@ -40,8 +40,8 @@ impl Events {
     }
 }
 
-fn has_shown_credential(health: &Health, (product, device): (&str, &str)) -> bool {
+fn has_shown_credential(fleet_state: &FleetState, (product, device): (&str, &str)) -> bool {
     let ids = ProductId::new(product).ok().zip(DeviceKey::new(device).ok());
-    let sighting = ids.and_then(|(product, device)| health.last_sighting(&product, &device));
+    let sighting = ids.and_then(|(product, device)| fleet_state.last_sighting(&product, &device));
     sighting.is_some_and(|sighting| sighting.attributes.get(ISSUER_ATTRIBUTE).is_some_and(|issuer| issuer != TOKEN_ISSUER))
 }

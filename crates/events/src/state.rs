@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidegate_consensus::{Application, Frozen, InstallError, RecordSink};
-use tidegate_controller::health::{Register, Written};
-use tidegate_controller::{Health, IngestResult};
+use tidegate_fleet::{FleetState, IngestResult};
+use tidegate_fleet::{Register, Written};
 use tidegate_model::{DeviceKey, Span, Timestamp};
 use tidegate_proto::storage::v1::RegisterWrite;
 use tidegate_replica::{Result, SnapshotStore};
@@ -61,8 +61,8 @@ impl EventState {
     /// The evidence after the last applied entry.
     #[cfg(feature = "testing")]
     #[must_use]
-    pub fn evidence(&self) -> tidegate_controller::Health {
-        self.records.writer().state.health.clone()
+    pub fn evidence(&self) -> tidegate_fleet::FleetState {
+        self.records.writer().state.fleet_state.clone()
     }
 }
 
@@ -111,7 +111,7 @@ impl Application for EventState {
 
     fn freeze(&self) -> Box<dyn Frozen> {
         let frozen = self.records.freeze(self.installer.stores.cluster_id, self.installer.stores.epoch);
-        let arrivals = frozen.state.health.arrivals();
+        let arrivals = frozen.state.fleet_state.arrivals();
         let may_refer = self.store.files().is_some();
         if !self.is_stuck && !may_refer && !self.store.is_referenced() {
             return self.archive.archived(frozen, arrivals);
@@ -124,7 +124,7 @@ impl Application for EventState {
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
         let (state, store) = self.installer.load(records)?;
-        self.archive.reached(state.health.arrivals());
+        self.archive.reached(state.fleet_state.arrivals());
         self.records.install(state, Some(Arc::clone(&store)));
         std::mem::replace(&mut self.store, store).discard();
         Ok(())
@@ -190,21 +190,21 @@ impl LogState {
         }
         // Log time is monotonic across leaders.
         self.log_time = self.log_time.max(at);
-        let (at, health) = (self.log_time, &mut self.health);
+        let (at, fleet_state) = (self.log_time, &mut self.fleet_state);
         for state in webhooks {
             if self.webhooks.len() < WEBHOOK_STATES_MAX || self.webhooks.contains_key(&state.id) {
                 self.webhooks.insert(state.id.clone(), state);
             }
         }
-        let before = health.arrivals();
+        let before = fleet_state.arrivals();
         for (product, device, bundle) in &clearances {
-            health.clear(product, device, bundle);
+            fleet_state.clear(product, device, bundle);
         }
-        health.forget(&finished);
-        health.expire_ids(at);
-        let record = if orders_checks { Health::record_sighting } else { Health::record_undated_sighting };
-        sightings.iter().for_each(|sighting| record(health, sighting, at));
-        let statuses = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
+        fleet_state.forget(&finished);
+        fleet_state.expire_ids(at);
+        let record = if orders_checks { FleetState::record_sighting } else { FleetState::record_undated_sighting };
+        sightings.iter().for_each(|sighting| record(fleet_state, sighting, at));
+        let statuses = events.iter().map(|(event, about)| match fleet_state.record(event, about.as_ref(), at) {
             IngestResult::Counted => status::COUNTED,
             IngestResult::Duplicate => status::DUPLICATE,
             IngestResult::NotAttributed => status::NOT_ATTRIBUTED,
@@ -213,14 +213,14 @@ impl LogState {
         for RegisterWrite { key, expected_revision, value } in registers {
             // The index is the revision, so revisions are never reused.
             statuses.push(
-                match health.write_register(key, expected_revision, Register { revision: index, value: value[..].into() }) {
+                match fleet_state.write_register(key, expected_revision, Register { revision: index, value: value[..].into() }) {
                     Written::Yes => registers::status::WRITTEN,
                     Written::Conflict => registers::status::CONFLICT,
                     Written::TooLarge => registers::status::FULL,
                 },
             );
         }
-        let after = health.arrivals();
+        let after = fleet_state.arrivals();
         removals.iter().for_each(|removal| self.remove(removal, at));
         Executed { statuses: statuses.into(), at, before, after }
     }
@@ -228,14 +228,14 @@ impl LogState {
     fn remove(&mut self, removal: &Removal, at: Timestamp) {
         match removal {
             Removal::Expired { product, devices, seen_before } => {
-                return self.health.remove_devices(product, devices, Some(*seen_before), at);
+                return self.fleet_state.remove_devices(product, devices, Some(*seen_before), at);
             }
             Removal::Devices { product, devices } => {
-                self.health.remove_devices(product, devices, None, at);
+                self.fleet_state.remove_devices(product, devices, None, at);
                 self.erasures.add(product.as_str(), devices.iter().map(DeviceKey::as_str), at);
             }
             Removal::Product(product) => {
-                self.health.remove_product(product);
+                self.fleet_state.remove_product(product);
                 self.erasures.add(product.as_str(), [""], at);
             }
         }

@@ -40,7 +40,7 @@ impl Events {
             Some(signed.refusals(&downgrade?).join(". After that, ")).filter(|text| !text.is_empty())
         });
         if self.unavailable_reason().is_none() {
-            statuses = statuses.with_health(&self.evidence());
+            statuses = statuses.with_fleet_state(&self.evidence());
         }
         // While the first proof is pending, checks wait for it.
         let is_withheld = self.monitoring_gap().is_some() && self.pending_proof().is_none();
@@ -87,8 +87,8 @@ impl Events {
     async fn local_counters(self: &Arc<Self>, releases: Vec<ReleaseId>) -> BTreeMap<ReleaseId, Counters> {
         let read = async {
             let _turn = self.controller.readers.lock().await;
-            self.with_controller("counters", move |controller, state, health, now| {
-                controller.counters(state, health, &releases, now)
+            self.with_controller("counters", move |controller, state, fleet_state, now| {
+                controller.counters(state, fleet_state, &releases, now)
             })
             .await
         };

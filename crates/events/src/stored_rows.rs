@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use tidegate_controller::health::tables::{Stored, StoredTables, TableId, overlay};
+use tidegate_fleet::tables::{Stored, StoredTables, TableId, overlay};
 
 use crate::availability::RunFault;
 use crate::memtable::Memtable;

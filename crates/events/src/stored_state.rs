@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
-use tidegate_controller::Health;
+use tidegate_fleet::FleetState;
 use tidegate_model::Timestamp;
 use tidegate_proto::storage::v1::FleetStoreState;
 
@@ -21,11 +21,11 @@ const KEY: [u8; 1] = [u8::MAX];
 
 /// The key and value. `None` for a state that is still being read from a snapshot, which a restart must not use.
 pub(crate) fn encode(state: &LogState, cluster_id: u128, epoch: u64) -> Option<(Vec<u8>, Vec<u8>)> {
-    let LogState { health, webhooks, erasures, log_time, next_index, gap: _, stored: _ } = state;
+    let LogState { fleet_state, webhooks, erasures, log_time, next_index, gap: _, stored: _ } = state;
     let mut row = FleetStoreState::default();
     (row.format, row.cluster_id, row.epoch) = (FORMAT, Bytes::copy_from_slice(&cluster_id.to_be_bytes()), epoch);
     (row.next_index, row.log_time_ms) = (Some(*next_index).filter(|index| *index > 0)?, log_time.as_millis());
-    (row.counters, row.webhooks) = (health.counters().into(), webhooks.values().cloned().collect());
+    (row.counters, row.webhooks) = (fleet_state.counters().into(), webhooks.values().cloned().collect());
     (row.erasures, row.erasure_generation) = (erasures.rows().collect(), erasures.generation);
     Some((KEY.to_vec(), row.encode_to_vec()))
 }
@@ -44,7 +44,8 @@ pub(crate) fn read(files: CachedView, fault: Arc<RunFault>, cluster_id: u128, ep
     let rows = Arc::new(StoredRows::new(Some(files), fault));
     let mut state = LogState {
         stored: Some(Arc::clone(&rows)),
-        health: Health::reopen(&row.counters, rows).ok_or_else(|| invalid("its counters cannot be decoded".to_owned()))?,
+        fleet_state: FleetState::reopen(&row.counters, rows)
+            .ok_or_else(|| invalid("its counters cannot be decoded".to_owned()))?,
         webhooks: row.webhooks.into_iter().map(|webhook| (webhook.id.clone(), webhook)).collect(),
         log_time: Timestamp::from_millis(row.log_time_ms),
         next_index: row.next_index,

@@ -10,10 +10,10 @@ use std::path::PathBuf;
 use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_consensus::Frozen as _;
-use tidegate_controller::health::Register;
-use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Trial};
-use tidegate_controller::health::tables::{Seen, SeenFacts};
-use tidegate_controller::{Attribution, CheckTiming, Ending, Event, EventKind, Health, Sighting};
+use tidegate_fleet::Register;
+use tidegate_fleet::rows::{Attempt, FleetRow, Moment, Outcome};
+use tidegate_fleet::tables::{Seen, SeenFacts};
+use tidegate_fleet::{Attribution, CheckTiming, Ending, Event, EventKind, FleetState, Sighting};
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
@@ -31,8 +31,8 @@ fn at(secs: i64) -> Timestamp {
     Timestamp::from_secs(1_700_000_000 + secs)
 }
 
-fn evidence(events: u32) -> Health {
-    let mut health = Health::new();
+fn evidence(events: u32) -> FleetState {
+    let mut fleet_state = FleetState::new();
     let about = |number: u32| Attribution {
         release: ReleaseId::new(&format!("r{number}")).unwrap(),
         cohort: CohortId::new("stable").unwrap(),
@@ -54,11 +54,11 @@ fn evidence(events: u32) -> Health {
             run_minutes: 0,
             phase: None,
         };
-        health.record(&event, Some(&about(number % 3)), at(number.into()));
+        fleet_state.record(&event, Some(&about(number % 3)), at(number.into()));
     }
     let attributes = [("region".to_owned(), "eu".to_owned())].into();
     let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("seen").unwrap());
-    health.record_sighting(
+    fleet_state.record_sighting(
         &Sighting {
             product,
             device,
@@ -70,13 +70,13 @@ fn evidence(events: u32) -> Health {
         },
         at(9),
     );
-    health
+    fleet_state
 }
 
-fn records(health: &Health) -> Vec<Vec<u8>> {
+fn records(fleet_state: &FleetState) -> Vec<Vec<u8>> {
     let stored = storage::WebhookState { id: "ops".to_owned(), config_version: 7, ..storage::WebhookState::default() };
     let webhooks = [(stored.id.clone(), stored)].into_iter().collect();
-    records_of(LogState { health: health.clone(), webhooks, log_time: at(5), ..LogState::default() })
+    records_of(LogState { fleet_state: fleet_state.clone(), webhooks, log_time: at(5), ..LogState::default() })
 }
 
 fn records_of(state: LogState) -> Vec<Vec<u8>> {
@@ -90,19 +90,19 @@ fn records_of(state: LogState) -> Vec<Vec<u8>> {
     records
 }
 
-fn read(records: Vec<Vec<u8>>, cluster: u128) -> Result<(Health, Timestamp), String> {
+fn read(records: Vec<Vec<u8>>, cluster: u128) -> Result<(FleetState, Timestamp), String> {
     let mut records = records.into_iter().map(Ok::<_, io::Error>);
     let read = codec::decode_snapshot(&mut records, cluster, &mut |_| {}).map_err(|error| error.to_string())?.state;
     let stored: Vec<u64> = read.webhooks.values().map(|state| state.config_version).collect();
     assert!(stored.is_empty() || stored == [7], "{stored:?}");
-    Ok((read.health, read.log_time))
+    Ok((read.fleet_state, read.log_time))
 }
 
 #[test]
 fn snapshots_round_trip() {
-    let health = evidence(5_000);
-    let (again, log_time) = read(records(&health), CLUSTER).unwrap();
-    assert_eq!(again.rows().collect::<Vec<HealthRow>>(), health.rows().collect::<Vec<_>>());
+    let fleet_state = evidence(5_000);
+    let (again, log_time) = read(records(&fleet_state), CLUSTER).unwrap();
+    assert_eq!(again.rows().collect::<Vec<FleetRow>>(), fleet_state.rows().collect::<Vec<_>>());
     assert_eq!(log_time, at(5));
 }
 
@@ -210,47 +210,49 @@ fn entries_of_the_first_format_are_read() {
 }
 
 /// Clears the products of ids, and the fields that adaptive gates added.
-fn without_adaptive_fields(row: HealthRow) -> HealthRow {
+fn without_adaptive_fields(row: FleetRow) -> FleetRow {
     match row {
-        HealthRow::Id(_, id) => HealthRow::Id(None, id),
-        HealthRow::Seen(product, device, seen) => {
-            HealthRow::Seen(product, device, Seen { offered_at: None, crashed_at: None, ..seen })
+        FleetRow::Id(_, id) => FleetRow::Id(None, id),
+        FleetRow::Seen(product, device, seen) => {
+            FleetRow::Seen(product, device, Seen { offered_at: None, crashed_at: None, ..seen })
         }
-        HealthRow::Trial(release, device, trial) => HealthRow::Trial(
+        FleetRow::Attempt(release, device, attempt) => FleetRow::Attempt(
             release,
             device,
-            Trial { began_at: None, rebooted_at: None, is_deferred: false, crashes: Vec::new(), ..trial },
+            Attempt { began_at: None, rebooted_at: None, is_deferred: false, crashes: Vec::new(), ..attempt },
         ),
         other => other, // These are as they were.
     }
 }
 
 /// Also clears the offered release, the previous release and the download flag.
-fn without_offers(row: HealthRow) -> HealthRow {
+fn without_offers(row: FleetRow) -> FleetRow {
     match without_adaptive_fields(row) {
-        HealthRow::Seen(product, device, seen) => HealthRow::Seen(product, device, Seen { offered: None, ..seen }),
-        HealthRow::Trial(release, device, trial) => {
-            HealthRow::Trial(release, device, Trial { before: None, is_downloading: false, ..trial })
+        FleetRow::Seen(product, device, seen) => FleetRow::Seen(product, device, Seen { offered: None, ..seen }),
+        FleetRow::Attempt(release, device, attempt) => {
+            FleetRow::Attempt(release, device, Attempt { before: None, is_downloading: false, ..attempt })
         }
         other => other, // These are as they were.
     }
 }
 
 /// Clears all fields that the first format lacked.
-fn as_first_written(row: HealthRow) -> Option<HealthRow> {
+fn as_first_written(row: FleetRow) -> Option<FleetRow> {
     Some(match without_offers(row) {
-        HealthRow::Seen(product, device, seen) => HealthRow::Seen(product, device, Seen { runs: None, ..seen }),
-        HealthRow::Trial(release, device, trial) => HealthRow::Trial(release, device, Trial { reported_at: None, ..trial }),
-        HealthRow::Version(_) | HealthRow::Forgotten(..) | HealthRow::Troubles(..) => return None,
+        FleetRow::Seen(product, device, seen) => FleetRow::Seen(product, device, Seen { runs: None, ..seen }),
+        FleetRow::Attempt(release, device, attempt) => {
+            FleetRow::Attempt(release, device, Attempt { reported_at: None, ..attempt })
+        }
+        FleetRow::Version(_) | FleetRow::Forgotten(..) | FleetRow::Troubles(..) => return None,
         other => other, // These are as they were.
     })
 }
 
 #[test]
 fn snapshots_of_the_first_format_are_read() {
-    let (health, log_time) = read(frozen("event-state-v1.bin", || records(&evidence(90))), CLUSTER).unwrap();
+    let (fleet_state, log_time) = read(frozen("event-state-v1.bin", || records(&evidence(90))), CLUSTER).unwrap();
     assert_eq!(log_time, at(5));
-    assert_eq!(health.rows().collect::<Vec<_>>(), evidence(90).rows().filter_map(as_first_written).collect::<Vec<_>>());
+    assert_eq!(fleet_state.rows().collect::<Vec<_>>(), evidence(90).rows().filter_map(as_first_written).collect::<Vec<_>>());
 }
 
 #[test]
@@ -259,8 +261,8 @@ fn snapshots_with_running_releases_are_read() {
     let decoded =
         codec::decode_snapshot(&mut records.clone().into_iter().map(Ok), CLUSTER, &mut |_| {}).map_err(|error| error.to_string());
     assert_eq!(decoded.unwrap().state.webhooks["ops"].config_version, 7);
-    let (health, _) = read(records, CLUSTER).unwrap();
-    assert_eq!(health.rows().collect::<Vec<_>>(), evidence(90).rows().map(without_offers).collect::<Vec<_>>());
+    let (fleet_state, _) = read(records, CLUSTER).unwrap();
+    assert_eq!(fleet_state.rows().collect::<Vec<_>>(), evidence(90).rows().map(without_offers).collect::<Vec<_>>());
 }
 
 #[test]
@@ -284,15 +286,15 @@ fn snapshots_with_offered_releases_are_read() {
         phase: None,
     };
     offered.record(&event, Some(&about), at(10));
-    let (health, _) = read(frozen("event-state-v1-offered.bin", || records(&offered)), CLUSTER).unwrap();
-    let rows: Vec<HealthRow> = health.rows().collect();
+    let (fleet_state, _) = read(frozen("event-state-v1-offered.bin", || records(&offered)), CLUSTER).unwrap();
+    let rows: Vec<FleetRow> = fleet_state.rows().collect();
     assert_eq!(rows, offered.rows().map(without_adaptive_fields).collect::<Vec<_>>());
     assert!(
-        rows.iter().any(|row| matches!(row, HealthRow::Trial(_, _, trial) if trial.before.is_some())),
+        rows.iter().any(|row| matches!(row, FleetRow::Attempt(_, _, attempt) if attempt.before.is_some())),
         "the sample has such a row"
     );
     assert!(
-        rows.iter().any(|row| matches!(row, HealthRow::Trial(_, _, trial) if trial.is_downloading)),
+        rows.iter().any(|row| matches!(row, FleetRow::Attempt(_, _, attempt) if attempt.is_downloading)),
         "the sample has such a row"
     );
 }
@@ -308,7 +310,7 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
         crashed_at: Some(at(4)),
         ..Seen::new(at(4), SeenFacts::new(std::iter::empty(), ["lab"]))
     };
-    let trial = Trial {
+    let attempt = Attempt {
         first_in: Some(0),
         attempted_in: vec![0],
         outcomes: vec![Outcome {
@@ -322,17 +324,17 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
         rebooted_at: Some(at(3)),
         is_deferred: true,
         crashes: vec![moment(3, 2), moment(4, 3)],
-        ..Trial::default()
+        ..Attempt::default()
     };
     let rows = [
-        HealthRow::Arrivals(3),
-        HealthRow::Seen(product.clone(), device.clone(), seen),
-        HealthRow::Release(release.clone(), product, BundleId::new("b1").unwrap()),
-        HealthRow::Trial(release, device, trial),
+        FleetRow::Arrivals(3),
+        FleetRow::Seen(product.clone(), device.clone(), seen),
+        FleetRow::Release(release.clone(), product, BundleId::new("b1").unwrap()),
+        FleetRow::Attempt(release, device, attempt),
     ];
-    let mut health = Health::new();
-    rows.iter().for_each(|row| health.restore(row.clone()).unwrap());
-    for records in [frozen("event-state-v1-adaptive.bin", || records(&health)), records(&health)] {
+    let mut fleet_state = FleetState::new();
+    rows.iter().for_each(|row| fleet_state.restore(row.clone()).unwrap());
+    for records in [frozen("event-state-v1-adaptive.bin", || records(&fleet_state)), records(&fleet_state)] {
         assert_eq!(read(records, CLUSTER).unwrap().0.rows().collect::<Vec<_>>(), rows);
     }
 }
@@ -359,11 +361,11 @@ fn snapshots_with_registers_are_read() {
     };
     let holder = storage::RebootHolder { id: "m1".to_owned(), since_ms: 7 };
     let group = storage::RebootGroup { slots: 3, holders: vec![holder] };
-    let mut health = evidence(9);
+    let mut fleet_state = evidence(9);
     for (revision, key, value) in [(3, "ddi/os/d1", device.encode_to_vec()), (4, "reboot/default", group.encode_to_vec())] {
-        health.write_register(key.to_owned(), 0, Register { revision, value: value.into() });
+        fleet_state.write_register(key.to_owned(), 0, Register { revision, value: value.into() });
     }
-    let (read, _) = read(frozen("event-state-v1-registers.bin", || records(&health)), CLUSTER).unwrap();
+    let (read, _) = read(frozen("event-state-v1-registers.bin", || records(&fleet_state)), CLUSTER).unwrap();
     let [ddi, reboot] = ["ddi/os/d1", "reboot/default"].map(|key| Registers(&read).get(key));
     assert_eq!((ddi.0, storage::DdiDevice::decode(ddi.1)), (3, Ok(device)), "every field is still there");
     assert_eq!((reboot.0, storage::RebootGroup::decode(reboot.1)), (4, Ok(group)));
@@ -398,22 +400,25 @@ fn removals_and_erasures_of_the_second_format_are_read() {
     [removal("os", &["d1"]), removal("app", &[]), expiry].into_iter().for_each(|removal| codec::add_removal(&mut entry, removal));
     let (entries, records) = (frozen("event-entries-v2.bin", || vec![entry.encode_to_vec()]), Records::default());
     assert_eq!((storage::EventLogEntry::decode(&entries[0][..]).as_ref(), entry.min_reader), (Ok(&entry), 2));
-    records.install(LogState { health: evidence(90), ..LogState::default() }, None);
+    records.install(LogState { fleet_state: evidence(90), ..LogState::default() }, None);
     records.execute(1, codec::decode_entry(&entries[0]).unwrap());
     let applied = records.writer().state.clone();
     let mut stored = frozen("event-state-v2.bin", || records_of(applied.clone())).into_iter().map(Ok);
     let state = codec::decode_snapshot(&mut stored, CLUSTER, &mut |_| {}).map_err(|error| error.to_string()).unwrap().state;
-    assert_eq!((state.health.rows().collect::<Vec<_>>(), &state.erasures), (applied.health.rows().collect(), &applied.erasures));
+    assert_eq!(
+        (state.fleet_state.rows().collect::<Vec<_>>(), &state.erasures),
+        (applied.fleet_state.rows().collect(), &applied.erasures)
+    );
     let os = ProductId::new("os").unwrap();
-    let is_known = |device| state.health.last_sighting(&os, &DeviceKey::new(device).unwrap()).is_some();
-    assert_eq!((["d1", "d2", "d60"].map(is_known), state.health.usage(&os).event_ids), ([false, false, true], 90));
+    let is_known = |device| state.fleet_state.last_sighting(&os, &DeviceKey::new(device).unwrap()).is_some();
+    assert_eq!((["d1", "d2", "d60"].map(is_known), state.fleet_state.usage(&os).event_ids), ([false, false, true], 90));
     let is_hidden = |(product, device)| state.erasures.covers(product, device, at(100).as_millis());
     assert_eq!([("os", "d1"), ("os", "d2"), ("app", "d1")].map(is_hidden), [true, false, true]);
 }
 
 #[test]
 fn the_history_of_a_device_is_read_from_a_snapshot() {
-    use tidegate_controller::health::{History, MetricSeries, Metrics, Sample, Skip};
+    use tidegate_fleet::{History, MetricSeries, Metrics, Sample, Skip};
     let history = History {
         last_crash_at: Some(at(3)),
         crashed_before: Some(Span::from_secs(2)),
@@ -439,9 +444,9 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
         ("event-state-metric-trend-v1.bin", with_three_samples),
     ] {
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
-        let seen = HealthRow::Seen(product, device, Seen { history, ..Seen::new(at(4), SeenFacts::default()) });
+        let seen = FleetRow::Seen(product, device, Seen { history, ..Seen::new(at(4), SeenFacts::default()) });
         let mut state = LogState::default();
-        state.health.restore(seen.clone()).unwrap();
+        state.fleet_state.restore(seen.clone()).unwrap();
         for stored in [frozen(name, || records_of(state.clone())), records_of(state.clone())] {
             assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == seen));
         }
@@ -450,15 +455,15 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
 
 #[test]
 fn every_combination_of_metric_samples_is_read_from_a_snapshot() {
-    use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
+    use tidegate_fleet::{History, MetricSeries, Metrics, Sample};
     let [first, second, latest] = [1, 2, 3].map(|value| Some(Sample { at: at(value), value }));
     for (earlier, next_earlier) in [(None, None), (first, None), (None, second), (first, second)] {
         let series = vec![MetricSeries { name: "load".to_owned(), before: None, earlier, next_earlier, latest }];
         let history = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
-        let seen = HealthRow::Seen(product, device, Seen { history, ..Seen::new(at(4), SeenFacts::default()) });
+        let seen = FleetRow::Seen(product, device, Seen { history, ..Seen::new(at(4), SeenFacts::default()) });
         let mut state = LogState::default();
-        state.health.restore(seen.clone()).unwrap();
+        state.fleet_state.restore(seen.clone()).unwrap();
         assert!(read(records_of(state), CLUSTER).unwrap().0.rows().any(|row| row == seen));
     }
 }
@@ -481,8 +486,9 @@ fn the_checks_of_devices_are_read_from_entries_and_snapshots() {
     records.execute(1, codec::decode_entry(&entries[0]).unwrap());
     let applied = records.writer().state.clone();
     for stored in [frozen("event-state-checks-v1.bin", || records_of(applied.clone())), records_of(applied.clone())] {
-        let health = read(stored, CLUSTER).unwrap().0;
-        let seen = health.rows().filter_map(|row| if let HealthRow::Seen(_, _, seen) = row { Some(seen.checks) } else { None });
+        let fleet_state = read(stored, CLUSTER).unwrap().0;
+        let seen =
+            fleet_state.rows().filter_map(|row| if let FleetRow::Seen(_, _, seen) = row { Some(seen.checks) } else { None });
         let checks: Vec<_> = seen.map(|checks| checks.map(|checks| (checks.last_at, checks.cadence.usual()))).collect();
         assert_eq!(checks, [None, Some((at(98), None)), Some((at(99), Some(minute)))]);
     }
@@ -514,8 +520,8 @@ fn a_late_check_undoes_a_success_only_in_entries_that_older_nodes_apply_too() {
         records.install(LogState::default(), None);
         records.execute(1, codec::decode_entry(&success.encode_to_vec()).unwrap());
         records.execute(2, codec::decode_entry(check).unwrap());
-        let health = records.writer().state.health.clone();
-        let runs = health.rows().find_map(|row| if let HealthRow::Seen(_, _, seen) = row { seen.runs } else { None });
+        let fleet_state = records.writer().state.fleet_state.clone();
+        let runs = fleet_state.rows().find_map(|row| if let FleetRow::Seen(_, _, seen) = row { seen.runs } else { None });
         assert_eq!(runs.as_ref(), Some(expected));
     }
 }

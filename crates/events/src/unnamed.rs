@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::{Event, EventKind, Health};
+use tidegate_fleet::{Event, EventKind, FleetState};
 use tidegate_gateway::UNNAMED_RELEASE;
 use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, version_of};
 
@@ -18,12 +18,12 @@ pub(crate) struct UnnamedReleases {
 
 impl UnnamedReleases {
     /// The release that replaces the guess in `event`, if it is one.
-    pub(crate) fn resolve(&mut self, catalog: &Catalog, health: &Health, event: &Event) -> Option<ReleaseId> {
+    pub(crate) fn resolve(&mut self, catalog: &Catalog, fleet_state: &FleetState, event: &Event) -> Option<ReleaseId> {
         if !event.event_id.starts_with(UNNAMED_RELEASE) {
             return None;
         }
         let (device, guess) = ((event.product.clone(), event.device.clone()), event.release.clone());
-        let attempt = self.attempts.get(&device).cloned().or_else(|| health.current_attempt(&event.product, &event.device));
+        let attempt = self.attempts.get(&device).cloned().or_else(|| fleet_state.current_attempt(&event.product, &event.device));
         let version = |release: &ReleaseId| version_of(catalog, &catalog.releases().get(release)?.body);
         let release = match event.kind {
             // A download begins right after the offer.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidegate_controller::Shedding;
-use tidegate_controller::health::Usage;
+use tidegate_fleet::Usage;
 use tidegate_model::{FleetLimits, ProductId};
 
 use crate::events::Events;
@@ -53,10 +53,10 @@ impl Events {
     /// The usage of each product, as this node has it.
     #[must_use]
     pub fn fleet_usage(&self) -> Vec<ProductUsage> {
-        let (published, health) = (self.replica.snapshots.load(), self.evidence());
+        let (published, fleet_state) = (self.replica.snapshots.load(), self.evidence());
         let usage = |product: &ProductId| {
             let (Usage { devices, attempts, event_ids, bytes }, limits) =
-                (health.usage(product), published.state.fleet_limits(product));
+                (fleet_state.usage(product), published.state.fleet_limits(product));
             let shedding = Shedding::at(bytes, limits.quota_bytes);
             ProductUsage { product: product.clone(), devices, attempts, event_ids, bytes, limits, shedding }
         };

@@ -19,16 +19,16 @@ pub(crate) struct WritePath {
 
 impl WritePath {
     /// The size of the smallest write buffer that holds the rows that are not sealed.
-    pub(crate) fn usage(LogState { health, stored, .. }: &LogState) -> usize {
+    pub(crate) fn usage(LogState { fleet_state, stored, .. }: &LogState) -> usize {
         let (bytes, id_bytes) = stored.as_ref().map_or((0, 0), |rows| (rows.memtable.bytes(), rows.id_bytes));
-        (bytes + health.unstored_bytes()).max((id_bytes + health.unstored_id_bytes()) * FLEET_ID_BUFFER_PART)
+        (bytes + fleet_state.unstored_bytes()).max((id_bytes + fleet_state.unstored_id_bytes()) * FLEET_ID_BUFFER_PART)
     }
 
     /// Moves the decoded rows to the memtable, if they exceed their part of the buffer. Before the first write they may take all of
     /// it: a fleet without files is rebuilt from a snapshot at each start, so it must stay small.
     pub(crate) fn encode_if_due(&self, state: &mut LogState) {
         let Some(rows) = &state.stored else { return };
-        let decoded_bytes = state.health.unstored_bytes() - state.health.unstored_id_bytes();
+        let decoded_bytes = state.fleet_state.unstored_bytes() - state.fleet_state.unstored_id_bytes();
         if decoded_bytes >= self.buffer_bytes / if rows.is_large { FLEET_DECODED_BATCH_PART } else { FLEET_DECODED_PART } {
             self.encode(state, |rows| rows.is_large = true);
         }
@@ -45,11 +45,11 @@ impl WritePath {
         self.encode(state, |rows| (rows.sealed, rows.files) = (Memtable::default(), Some(Arc::new(files))));
     }
 
-    fn encode(&self, LogState { health, stored, .. }: &mut LogState, then: impl FnOnce(&mut StoredRows)) {
+    fn encode(&self, LogState { fleet_state, stored, .. }: &mut LogState, then: impl FnOnce(&mut StoredRows)) {
         let mut rows = stored.as_deref().cloned().unwrap_or_else(|| StoredRows::new(None, Arc::clone(&self.fault)));
-        rows.memtable.insert(health.unstored().map(row_format::encode), self.buffer_bytes / FLEET_MERGE_PART);
-        rows.id_bytes += health.unstored_id_bytes();
+        rows.memtable.insert(fleet_state.unstored().map(row_format::encode), self.buffer_bytes / FLEET_MERGE_PART);
+        rows.id_bytes += fleet_state.unstored_id_bytes();
         then(&mut rows);
-        health.set_stored(Arc::clone(stored.insert(Arc::new(rows))));
+        fleet_state.set_stored(Arc::clone(stored.insert(Arc::new(rows))));
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::KnownDevice;
 use tidegate_eligibility::Membership;
 use tidegate_eligibility::targets::{Targeting, Targets};
+use tidegate_fleet::KnownDevice;
 use tidegate_model::{
     Catalog, CatalogChange, CohortId, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState, board, policy_of,
 };

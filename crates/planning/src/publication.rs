@@ -116,7 +116,7 @@ impl Publications {
     }
 
     /// The warnings about failures that a skipped gate has not judged. Most commands do not call `evidence`.
-    pub fn skipped_failures(&self, evidence: impl Fn() -> tidegate_controller::Health) -> impl Iterator<Item = Warning> {
+    pub fn skipped_failures(&self, evidence: impl Fn() -> tidegate_fleet::FleetState) -> impl Iterator<Item = Warning> {
         self.0.iter().filter_map(move |subject| {
             let Subject::Skipped(id) = subject else { return None };
             let (failed, tried) =

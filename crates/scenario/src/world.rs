@@ -4,9 +4,10 @@
 //! each step and at every instant at which a command is due.
 
 use thiserror::Error;
+use tidegate_controller::Controller;
 use tidegate_controller::status::{Counters, Statuses};
-use tidegate_controller::{Controller, Event, Health, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_eligibility::{Snapshot, compile};
+use tidegate_fleet::{Event, FleetState, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_machine::{Code, Genesis, Outcome, Rejection, State};
@@ -39,7 +40,7 @@ pub(crate) struct World {
     entries: u64,
     /// Event ids generated so far.
     event_ids: u64,
-    health: Health,
+    fleet_state: FleetState,
     controller: Controller,
     /// Controller actions since the last `take_actions`.
     actions: Vec<String>,
@@ -57,7 +58,7 @@ impl World {
             has_live_checks: false,
             entries: 0,
             event_ids: 0,
-            health: Health::default(),
+            fleet_state: FleetState::default(),
             controller: Controller::offline(),
             actions: Vec::new(),
             actions_omitted: 0,
@@ -77,29 +78,29 @@ impl World {
     }
 
     pub(crate) fn statuses(&self) -> Statuses {
-        Statuses::new(&self.state, self.now).with_health(&self.health)
+        Statuses::new(&self.state, self.now).with_fleet_state(&self.fleet_state)
     }
 
     /// Uses a copy of the controller, so that an expectation cannot affect the run.
     pub(crate) fn counters(&self, release: &ReleaseId) -> Option<Counters> {
-        self.controller.clone().counters(&self.state, &self.health, std::slice::from_ref(release), self.now).remove(release)
+        self.controller.clone().counters(&self.state, &self.fleet_state, std::slice::from_ref(release), self.now).remove(release)
     }
 
     pub(crate) fn sight(&mut self, sighting: &Sighting) {
-        self.health.record_sighting(sighting, self.now);
+        self.fleet_state.record_sighting(sighting, self.now);
     }
 
     /// Records a check with the outcome that it implies.
     pub(crate) fn sight_live(&mut self, mut sighting: Sighting, reported: ReportedRelease<'_>) {
         ReleaseFinder::new(self.state.catalog()).resolve(reported, &mut sighting);
-        let inferred = self.health.reconcile(self.state.catalog(), &mut sighting, Some(self.now), self.now);
+        let inferred = self.fleet_state.reconcile(self.state.catalog(), &mut sighting, Some(self.now), self.now);
         self.sight(&sighting);
         inferred.iter().for_each(|event| self.ingest(event));
     }
 
     /// Duplicate and unattributed events are not test failures.
     pub(crate) fn ingest(&mut self, event: &Event) {
-        self.health.ingest(self.state.catalog(), event, self.now);
+        tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), event, self.now);
     }
 
     /// Generates an id for an event without one.
@@ -121,7 +122,7 @@ impl World {
             && let Verb::Clear { device } = &transition.verb
             && let Some(release) = self.catalog().releases().get(&transition.release).cloned()
         {
-            self.health.clear(&release.body.product, device, &release.body.bundle);
+            self.fleet_state.clear(&release.body.product, device, &release.body.bundle);
         }
         result
     }
@@ -145,14 +146,14 @@ impl World {
         let index = self.state.applied_index() + 1;
         let applied = tidegate_machine::apply(&mut self.state, index, &entry);
         self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, self.state.stamp());
-        self.health.apply_changes(&applied.changes, self.now);
+        self.fleet_state.apply_changes(&applied.changes, self.now);
         applied.result.map_err(Box::new)
     }
 
     /// Advances the clock to `at`, running the controller at each intermediate due time and at `at`.
     pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NoConvergence> {
         let mut instants = 0;
-        while let Some(next) = self.controller.next_due(&self.state, &self.health, self.now).filter(|next| *next <= at) {
+        while let Some(next) = self.controller.next_due(&self.state, &self.fleet_state, self.now).filter(|next| *next <= at) {
             if instants >= limits::INSTANTS_PER_STEP_MAX || next <= self.now {
                 return Err(NoConvergence::Instants { at: self.now, count: instants });
             }
@@ -168,7 +169,7 @@ impl World {
     pub(crate) fn settle(&mut self) -> Result<(), NoConvergence> {
         let mut entries = 0;
         loop {
-            let due = self.controller.due(&self.state, &self.health, self.now);
+            let due = self.controller.due(&self.state, &self.fleet_state, self.now);
             if due.is_empty() {
                 return Ok(());
             }

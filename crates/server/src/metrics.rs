@@ -10,8 +10,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tidegate_admin::Backups;
 use tidegate_consensus::{Counters, Presence, Role, Status};
-use tidegate_controller::Health;
 use tidegate_events::Events;
+use tidegate_fleet::FleetState;
 use tidegate_machine::State;
 use tidegate_payloads::{FileMetrics, Payloads};
 use tidegate_replica::Replica;
@@ -92,7 +92,7 @@ struct Sample<'a> {
     events: &'a Events,
     backups: &'a Backups,
     state: &'a State,
-    evidence: &'a Health,
+    evidence: &'a FleetState,
     raft: Status,
     event_raft: Status,
     counters: Counters,

@@ -238,11 +238,11 @@ struct DeviceRecords(Arc<Events>, tidegate_model::Timestamp);
 
 impl DeviceStateView for DeviceRecords {
     fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
-        self.0.records.with_replicated(|health| health.running_release(product, device))
+        self.0.records.with_replicated(|fleet_state| fleet_state.running_release(product, device))
     }
 
     fn blocks_retry(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        self.0.records.with_replicated(|health| health.blocks_retry(product, device, bundle, self.1))
+        self.0.records.with_replicated(|fleet_state| fleet_state.blocks_retry(product, device, bundle, self.1))
     }
 
     fn register(&self, key: &str) -> Option<(u64, Bytes)> {

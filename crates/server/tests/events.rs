@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidegate_controller::health::rows::HealthRow;
+use tidegate_fleet::rows::FleetRow;
 use tidegate_platform::Platform;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
@@ -68,12 +68,12 @@ impl Cluster {
     }
 
     /// Waits until all running nodes have the same evidence, with `arrivals` events.
-    pub async fn evidence(&self, arrivals: u64) -> Vec<HealthRow> {
+    pub async fn evidence(&self, arrivals: u64) -> Vec<FleetRow> {
         let rows = |node: &Node| node.services().events.records.replicated().rows().collect::<Vec<_>>();
         let mut all = Vec::new();
         until("the same evidence on every node", || {
             all = self.nodes.iter().flatten().map(rows).collect();
-            all.iter().all(|rows| rows.contains(&HealthRow::Arrivals(arrivals)) && *rows == all[0])
+            all.iter().all(|rows| rows.contains(&FleetRow::Arrivals(arrivals)) && *rows == all[0])
         })
         .await;
         all.swap_remove(0)
@@ -219,7 +219,7 @@ async fn an_event_counts_once_across_nodes_and_restarts() {
         cluster.start_all().await;
     }
     let after = cluster.evidence(530).await;
-    assert!(before.iter().filter(|row| matches!(row, HealthRow::Trial(..))).all(|row| after.contains(row)));
+    assert!(before.iter().filter(|row| matches!(row, FleetRow::Attempt(..))).all(|row| after.contains(row)));
 
     for number in 0..3 {
         cluster.stop(number).await;
@@ -239,8 +239,8 @@ async fn a_repeated_check_with_the_old_release_after_a_success_is_a_rollback() {
     clients.apply([product(2), vec![gated_policy("r1", gate)]].concat(), "").await.unwrap();
     clients.publish("r1").await;
     let has_row =
-        |is: fn(HealthRow) -> bool| cluster.nodes[1].as_ref().unwrap().services().events.records.replicated().rows().any(is);
-    let check_until = async |what: &str, is: fn(HealthRow) -> bool| {
+        |is: fn(FleetRow) -> bool| cluster.nodes[1].as_ref().unwrap().services().events.records.replicated().rows().any(is);
+    let check_until = async |what: &str, is: fn(FleetRow) -> bool| {
         let mut polls = tokio::time::interval(Duration::from_millis(50));
         let checking = async {
             while !has_row(is) {
@@ -250,9 +250,9 @@ async fn a_repeated_check_with_the_old_release_after_a_success_is_a_rollback() {
         };
         tokio::time::timeout(DEADLINE, checking).await.expect(what);
     };
-    check_until("the offer", |row| matches!(row, HealthRow::Seen(_, _, seen) if seen.offered.is_some())).await;
+    check_until("the offer", |row| matches!(row, FleetRow::Seen(_, _, seen) if seen.offered.is_some())).await;
     clients.record(vec![event(1, InstallEventKind::Succeeded)]).await.unwrap();
-    check_until("the inferred rollback", |row| matches!(row, HealthRow::RollBack(..))).await;
+    check_until("the inferred rollback", |row| matches!(row, FleetRow::RollBack(..))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -290,7 +290,7 @@ async fn clearing_a_device_removes_its_evidence_and_hold_permanently() {
     clients.record(vec![event(2, InstallEventKind::RolledBackLocally)]).await.unwrap();
     until("the memory of another one", || holds() == 1).await;
     assert!(
-        !cluster.evidence(2).await.iter().any(|row| matches!(row, HealthRow::RollBack(_, _, device) if device.as_str() == "d1"))
+        !cluster.evidence(2).await.iter().any(|row| matches!(row, FleetRow::RollBack(_, _, device) if device.as_str() == "d1"))
     );
 }
 

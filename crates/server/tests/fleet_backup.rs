@@ -5,7 +5,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use prost::Message as _;
-use tidegate_controller::health::rows::HealthRow;
+use tidegate_fleet::rows::FleetRow;
 use tidegate_model::{DeviceKey, ProductId};
 use tidegate_platform::{Platform, StdVfs};
 use tidegate_proto::admin::v1 as admin;
@@ -33,9 +33,9 @@ fn events(numbers: std::ops::Range<u32>) -> Vec<InstallEvent> {
 }
 
 /// The attempts of devices, and the register with its revision.
-fn fleet_state(node: &Node) -> (Vec<HealthRow>, (u64, Bytes)) {
+fn fleet_state(node: &Node) -> (Vec<FleetRow>, (u64, Bytes)) {
     let events = &node.services().events;
-    let attempts = events.records.replicated().rows().filter(|row| matches!(row, HealthRow::Trial(..))).collect();
+    let attempts = events.records.replicated().rows().filter(|row| matches!(row, FleetRow::Attempt(..))).collect();
     (attempts, events.read_registers(|registers| registers.get(REGISTER)).unwrap())
 }
 

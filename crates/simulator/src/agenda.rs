@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Binomial, Distribution as _};
-use tidegate_controller::EventKind;
+use tidegate_fleet::EventKind;
 use tidegate_model::{Ppm, Span, Timestamp};
 
 /// Something that a device does, or a message of it that arrives.

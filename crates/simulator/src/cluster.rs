@@ -1,7 +1,8 @@
 //! The simulated cluster: the state machine, evidence and controller of one rollout.
 
 use thiserror::Error;
-use tidegate_controller::{Controller, Health, Progress, RolloutView};
+use tidegate_controller::{Controller, Progress, RolloutView};
+use tidegate_fleet::FleetState;
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, Rejection, State, apply};
 use tidegate_manifest::{ManifestError, Source};
@@ -31,7 +32,7 @@ pub enum SimulationError {
 
 pub(crate) struct Cluster {
     pub(crate) state: State,
-    pub(crate) health: Health,
+    pub(crate) fleet_state: FleetState,
     controller: Controller,
     pub(crate) product: ProductId,
     /// The release that devices run at the start.
@@ -47,7 +48,7 @@ impl Cluster {
         let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
         let mut cluster = Self {
             state,
-            health: Health::new(),
+            fleet_state: FleetState::new(),
             controller: Controller::offline(),
             product: ProductId::new("fleet").expect("a plain word is an id"),
             previous: ReleaseId::new("simulated-before").expect("letters and a dash"),
@@ -86,7 +87,7 @@ impl Cluster {
             command,
         };
         let applied = apply(&mut self.state, index, &entry);
-        self.health.apply_changes(&applied.changes, now);
+        self.fleet_state.apply_changes(&applied.changes, now);
         applied.result.map(|_| ()).map_err(Box::new)
     }
 
@@ -98,7 +99,7 @@ impl Cluster {
     ) -> Result<(), SimulationError> {
         let mut written = 0;
         loop {
-            let due = self.controller.due(&self.state, &self.health, now);
+            let due = self.controller.due(&self.state, &self.fleet_state, now);
             if due.is_empty() {
                 return Ok(());
             }
@@ -122,12 +123,12 @@ impl Cluster {
 
     /// The next time after `now` at which a command may become due without new evidence.
     pub(crate) fn next_due(&mut self, now: Timestamp) -> Option<Timestamp> {
-        self.controller.next_due(&self.state, &self.health, now).filter(|next| *next > now)
+        self.controller.next_due(&self.state, &self.fleet_state, now).filter(|next| *next > now)
     }
 
     /// What `rollout status` would show.
     pub(crate) fn progress(&mut self, now: Timestamp) -> Progress {
-        self.controller.explain(&self.state, &self.health, &self.release, now).expect("the release exists")
+        self.controller.explain(&self.state, &self.fleet_state, &self.release, now).expect("the release exists")
     }
 
     pub(crate) fn rollout(&self) -> RolloutView<'_> {

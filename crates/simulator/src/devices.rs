@@ -1,6 +1,6 @@
 //! What each device does: it checks, installs, reports, and shows the release's fault.
 
-use tidegate_controller::EventKind;
+use tidegate_fleet::EventKind;
 use tidegate_model::presence::Tracking;
 use tidegate_model::{DeviceKey, Ppm, Span, Timestamp};
 
@@ -283,7 +283,12 @@ impl<'a> Devices<'a> {
     }
 
     fn awaited_check(&self, cluster: &Cluster, index: usize) -> Option<Timestamp> {
-        cluster.health.awaits_check(cluster.state.catalog(), &cluster.product, &self.devices[index].member.key)
+        tidegate_controller::awaits_check(
+            &cluster.fleet_state,
+            cluster.state.catalog(),
+            &cluster.product,
+            &self.devices[index].member.key,
+        )
     }
 
     fn attempt(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {

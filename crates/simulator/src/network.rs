@@ -1,6 +1,6 @@
 //! The path from a device to the evidence: messages are lost, duplicated and delayed, then ingested as a node does it.
 
-use tidegate_controller::{Attribution, CheckTiming, Event, EventKind, Sighting};
+use tidegate_fleet::{Attribution, CheckTiming, Event, EventKind, Sighting};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId, Span, Timestamp, metrics};
 
@@ -28,7 +28,7 @@ pub(crate) fn report_previous(cluster: &mut Cluster, key: &DeviceKey, outcome: O
         let event = event(format!("{key}/{}", kind.as_str()), &cluster.product, key, &cluster.previous, kind, at);
         // Its rollout was in progress then, so an attempt without an outcome counts too.
         let about = Attribution::of(cluster.state.catalog(), &event, at).map(|about| Attribution { stage: Some(0), ..about });
-        cluster.health.record(&event, about.as_ref(), at);
+        cluster.fleet_state.record(&event, about.as_ref(), at);
     }
 }
 
@@ -86,7 +86,7 @@ impl Inbox {
         sighting.attributes.retain(|name, _| !metrics::is_metric(name));
         (sighting.device, sighting.runs, sighting.offered) = (key.clone(), Some(cluster.previous.clone()), None);
         sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
-        cluster.health.record_sighting(sighting, at);
+        cluster.fleet_state.record_sighting(sighting, at);
     }
 
     pub(crate) fn receive(
@@ -97,11 +97,11 @@ impl Inbox {
         message: Message,
         now: Timestamp,
     ) -> Receipt {
-        let (catalog, health) = (cluster.state.catalog(), &mut cluster.health);
+        let (catalog, fleet_state) = (cluster.state.catalog(), &mut cluster.fleet_state);
         match message {
             Message::Event { id, kind, at } => {
                 let event = event(id.to_string(), &cluster.product, key, &cluster.release, kind, at);
-                health.ingest(catalog, &event, now);
+                tidegate_controller::ingest(fleet_state, catalog, &event, now);
                 Receipt { may_be_outdated: !kind.is_crash_or_restart(), kind: Some(kind) }
             }
             Message::Sighting { is_updated, is_offered, at, memory, .. } => {
@@ -112,17 +112,17 @@ impl Inbox {
                 sighting.offered = is_offered.then(|| cluster.release.clone());
                 // Without its time and with an unlimited interval, only a change is informative.
                 sighting.timing = None;
-                let is_change = health.is_informative(catalog, sighting, now, u64::MAX);
+                let is_change = tidegate_controller::is_informative(fleet_state, catalog, sighting, now, u64::MAX);
                 sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
-                let implied = health.reconcile(catalog, sighting, Some(at), now);
+                let implied = fleet_state.reconcile(catalog, sighting, Some(at), now);
                 let is_change = is_change || implied.is_some();
                 let tracking = catalog.releases().get(&cluster.release).and_then(|release| Tracking::of(catalog, &release.body));
                 let refresh = Tracking::refresh_age(tracking, SIGHTING_REFRESH, now);
-                if is_change || health.is_informative(catalog, sighting, now, refresh.as_millis()) {
-                    health.record_sighting(sighting, now);
+                if is_change || tidegate_controller::is_informative(fleet_state, catalog, sighting, now, refresh.as_millis()) {
+                    fleet_state.record_sighting(sighting, now);
                 }
                 if let Some(event) = &implied {
-                    health.ingest(catalog, event, now);
+                    tidegate_controller::ingest(fleet_state, catalog, event, now);
                 }
                 Receipt { may_be_outdated: is_change || sighting.runs.is_none(), kind: implied.map(|event| event.kind) }
             }

@@ -1,6 +1,6 @@
 //! Replays the events of a past rollout under another policy.
 
-use tidegate_controller::{Event, Sighting};
+use tidegate_fleet::{Event, Sighting};
 use tidegate_model::{Policy, RolloutState, Salt, Timestamp};
 
 use crate::cluster::{Cluster, SimulationError};
@@ -46,7 +46,7 @@ pub fn replay(
     let mut cluster = Cluster::new(policy, 0, salt, published_at)?;
     let product = cluster.product.clone();
     for device in devices {
-        cluster.health.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
+        cluster.fleet_state.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
     }
     let (mut now, mut stop) = (published_at, None);
     for (at, event) in events {
@@ -59,7 +59,7 @@ pub fn replay(
         }
         now = at;
         let own = Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() };
-        cluster.health.ingest(cluster.state.catalog(), &own, now);
+        tidegate_controller::ingest(&mut cluster.fleet_state, cluster.state.catalog(), &own, now);
         if stop.is_none() {
             cluster.run_controller(now, |_, _| {})?;
             stop = stop_of(&cluster, now);
@@ -81,6 +81,6 @@ fn stop_of(cluster: &Cluster, now: Timestamp) -> Option<Stop> {
 }
 
 fn count(cluster: &Cluster) -> (u64, u64) {
-    let outcomes = cluster.health.outcomes(&cluster.release);
+    let outcomes = cluster.fleet_state.outcomes(&cluster.release);
     (outcomes.values().map(|counted| counted.attempted).sum(), outcomes.values().map(|counted| counted.failed).sum())
 }

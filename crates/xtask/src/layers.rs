@@ -14,10 +14,11 @@ use toml::{Table, Value};
 use crate::workspace::{manifest, manifests};
 
 /// Crates without I/O, clock, randomness, tasks, logs and metrics.
-pub const PURE: [&str; 9] = [
+pub const PURE: [&str; 10] = [
     "tidegate-model",
     "tidegate-machine",
     "tidegate-eligibility",
+    "tidegate-fleet",
     "tidegate-controller",
     "tidegate-check",
     "tidegate-proto",

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use tidegate_controller::EventKind;
+use tidegate_fleet::EventKind;
 use tidegate_machine::Code;
 use tidegate_model::{Command, Transition, TrustChange, Verb};
 use tidegate_planning::deployment::{Intent, NewRelease};

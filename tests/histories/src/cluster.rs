@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
-use tidegate_controller::{
-    CheckTiming, Controller, Event, EventKind, Health, Outage, ReleaseFinder, ReportedRelease, Series, Sighting, plan_pruning,
-};
+use tidegate_controller::{Controller, Outage, Series, plan_pruning};
 use tidegate_eligibility::{Decision, Reason, Request, Snapshot, Stamp, compile};
+use tidegate_fleet::{CheckTiming, Event, EventKind, FleetState, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State, retention, rollback};
 use tidegate_model::presence::Tracking;
@@ -29,7 +28,7 @@ const ROUNDS_MAX: usize = 200;
 #[derive(Clone)]
 pub struct Cluster {
     pub state: State,
-    pub health: Health,
+    pub fleet_state: FleetState,
     pub controller: Controller,
     pub now: Timestamp,
     pub fault: Option<Fault>,
@@ -80,7 +79,7 @@ impl Cluster {
         Self {
             state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: true })
                 .at_cluster_version(CLUSTER_VERSION_MAX),
-            health: Health::new(),
+            fleet_state: FleetState::new(),
             controller: Controller::default(),
             now: time_of(0),
             fault,
@@ -116,7 +115,7 @@ impl Cluster {
     pub fn run_until(&mut self, until: Timestamp) -> Verdict {
         while self.refusing_since.is_none() {
             self.converge()?;
-            let Some(next) = self.controller.next_due(&self.state, &self.health, self.now).filter(|at| *at <= until) else {
+            let Some(next) = self.controller.next_due(&self.state, &self.fleet_state, self.now).filter(|at| *at <= until) else {
                 break;
             };
             Property::Termination.require(next > self.now, || "the controller asks to be woken in the past".to_owned())?;
@@ -129,7 +128,7 @@ impl Cluster {
     fn converge(&mut self) -> Verdict {
         for _ in 0..ROUNDS_MAX {
             self.run_queries();
-            let mut due = self.controller.due(&self.state, &self.health, self.now);
+            let mut due = self.controller.due(&self.state, &self.fleet_state, self.now);
             self.fault.inspect(|fault| fault.alter_steps(self.state.catalog(), &mut due));
             if due.is_empty() {
                 return Ok(());
@@ -208,7 +207,7 @@ impl Cluster {
     pub fn probe_pruning(&self, fleet: &[Device]) -> Result<usize, Violation> {
         let rule = RetentionRule { keep: 0, min_age: Span::ZERO };
         let plan =
-            plan_pruning(&self.state, (&self.health, &Default::default()), &product(), rule, &Default::default(), self.now);
+            plan_pruning(&self.state, (&self.fleet_state, &Default::default()), &product(), rule, &Default::default(), self.now);
         let releases = retention::first_batch(&self.state, &product(), &plan);
         if releases.is_empty() {
             return Ok(0);
@@ -239,7 +238,7 @@ impl Cluster {
         let (last, repeats) = self.recent_checks.entry(device.index).or_default();
         *repeats = if std::mem::replace(last, content) == content { (*repeats + 1) % (3_600 / TICK_SECS) } else { 0 };
         let key = DeviceKey::new(&device.key).expect("a valid key");
-        *repeats > 1 && self.health.awaits_check(self.state.catalog(), &product(), &key).is_none()
+        *repeats > 1 && tidegate_controller::awaits_check(&self.fleet_state, self.state.catalog(), &product(), &key).is_none()
     }
 
     fn record_sighting(&mut self, device: &Device, response: &Response) {
@@ -261,13 +260,15 @@ impl Cluster {
         let bundle = device.names_bundle.then(|| bundle_of(device.runs));
         let reported = ReportedRelease { release: "", bundle: bundle.as_ref().map_or("", BundleId::as_str), version: &version };
         ReleaseFinder::new(catalog).resolve(reported, &mut sighting);
-        let inferred = self.health.reconcile(catalog, &mut sighting, Some(now), now);
+        let inferred = self.fleet_state.reconcile(catalog, &mut sighting, Some(now), now);
         let refresh = Tracking::refresh_age(Tracking::by_product(catalog).into_values().next(), SIGHTING_REFRESH, now);
-        if inferred.is_some() || self.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {
-            self.health.record_sighting(&sighting, now);
+        if inferred.is_some()
+            || tidegate_controller::is_informative(&self.fleet_state, catalog, &sighting, now, refresh.as_millis())
+        {
+            self.fleet_state.record_sighting(&sighting, now);
         }
         if let Some(event) = inferred {
-            self.health.ingest(catalog, &event, now);
+            tidegate_controller::ingest(&mut self.fleet_state, catalog, &event, now);
         }
     }
 
@@ -289,7 +290,7 @@ impl Cluster {
         if self.refusing_since.is_some() {
             self.refused.push(event);
         } else {
-            self.health.ingest(self.state.catalog(), &event, self.now);
+            tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), &event, self.now);
         }
     }
 
@@ -304,7 +305,7 @@ impl Cluster {
             let outage = Outage::ending(self.now, self.now.since(since)).map(|outage| outage.after(self.controller.outage));
             self.controller.outage = outage.or(self.controller.outage);
             for event in self.refused.drain(..) {
-                self.health.ingest(self.state.catalog(), &event, self.now);
+                tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), &event, self.now);
             }
         }
     }
@@ -323,7 +324,7 @@ impl Cluster {
     }
 
     /// Starts a new epoch from a backup, with the default precautions of `cluster restore`.
-    pub fn restore(&mut self, state: &State, health: &Health, last_logged_at: Timestamp) {
+    pub fn restore(&mut self, state: &State, fleet_state: &FleetState, last_logged_at: Timestamp) {
         let new = NewEpoch {
             epoch: self.state.epoch() + 1,
             origin: Origin::Restored,
@@ -335,7 +336,7 @@ impl Cluster {
             precautions: Precautions { pause_rollouts: true, ..Precautions::default() },
         };
         self.state = tidegate_machine::begin_epoch(state, &new).expect("the epoch is higher").0;
-        (self.health, self.snapshot) = (health.clone(), Snapshot::of(self.state.catalog(), self.stamp()));
+        (self.fleet_state, self.snapshot) = (fleet_state.clone(), Snapshot::of(self.state.catalog(), self.stamp()));
         self.change_leader();
         self.controller.outage = Outage::ending(self.now, self.now.since(last_logged_at));
     }

@@ -1,7 +1,7 @@
 //! What an operator reads from the cluster, translated into the oracle's terms.
 
 use tidegate_controller::status::{Cause, Statuses};
-use tidegate_controller::{DeviceFilter, KnownDevice};
+use tidegate_fleet::{DeviceFilter, KnownDevice};
 use tidegate_model::{Catalog, CohortId, Exposure, ProductId, Release, ReleaseId, RolloutState, Selector, Stage};
 use tidegate_planning::deployment::{self, Context, Count, Counter, Intent, Plan, Refusal};
 
@@ -38,12 +38,12 @@ impl Cluster {
     }
 
     pub fn status(&mut self, id: &str) -> Status {
-        let (id, mut statuses) = (release_id(id), Statuses::new(&self.state, self.now).with_health(&self.health));
+        let (id, mut statuses) = (release_id(id), Statuses::new(&self.state, self.now).with_fleet_state(&self.fleet_state));
         let counters = if self.is_refusing_reports() {
             statuses = statuses.withholding(tidegate_check::needs_monitoring);
             Default::default()
         } else {
-            self.controller.counters(&self.state, &self.health, std::slice::from_ref(&id), self.now)
+            self.controller.counters(&self.state, &self.fleet_state, std::slice::from_ref(&id), self.now)
         };
         let status = statuses.of(&self.state.catalog().releases()[&id].body, counters.get(&id));
         let causes = || status.conditions.iter().map(|condition| condition.cause);
@@ -83,7 +83,7 @@ impl Cluster {
 
     fn known_devices(&self, catalog: &Catalog) -> Vec<KnownDevice> {
         let (product, all) = (&catalog.products()[&product()].body, DeviceFilter::default());
-        tidegate_controller::known_devices(catalog, &self.health, product, None, &all).filter_map(|found| found.device).collect()
+        tidegate_fleet::known_devices(catalog, &self.fleet_state, product, None, &all).filter_map(|found| found.device).collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use tidegate_controller::{EventKind, Health};
+use tidegate_fleet::{EventKind, FleetState};
 use tidegate_machine::State;
 use tidegate_model::Timestamp;
 
@@ -40,7 +40,7 @@ pub struct World<'h> {
     last_step_at: Tick,
     edge_cut_until: Tick,
     refusing_until: Tick,
-    backup: Option<(State, Health, Oracle, Timestamp)>,
+    backup: Option<(State, FleetState, Oracle, Timestamp)>,
 }
 
 /// What happened in a history.
@@ -122,7 +122,7 @@ impl World<'_> {
                 let mut oracle = self.oracle.clone();
                 self.fleet.iter().for_each(|device| oracle.note_backup(device));
                 self.backup =
-                    Some((self.cluster.state.clone(), self.cluster.health.clone(), oracle, self.cluster.last_logged_at()));
+                    Some((self.cluster.state.clone(), self.cluster.fleet_state.clone(), oracle, self.cluster.last_logged_at()));
                 self.done("backup", "");
             }
             Step::Restore => self.restore(),
@@ -166,8 +166,8 @@ impl World<'_> {
 
     /// The operator knowingly gives up all requests since the backup, and the cluster has to learn about its devices again.
     fn restore(&mut self) {
-        let Some((state, health, oracle, last_logged_at)) = &self.backup else { return };
-        self.cluster.restore(state, health, *last_logged_at);
+        let Some((state, fleet_state, oracle, last_logged_at)) = &self.backup else { return };
+        self.cluster.restore(state, fleet_state, *last_logged_at);
         self.oracle = oracle.clone();
         self.oracle.journal.is_restored = true;
         self.fleet.iter().for_each(|device| self.oracle.note_restore(device, self.now + 1));

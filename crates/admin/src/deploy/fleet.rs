@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
-use tidegate_controller::{DeviceFilter, Health, KnownDevice, known_device, known_devices};
+use tidegate_fleet::{DeviceFilter, FleetState, KnownDevice, known_device, known_devices};
 use tidegate_model::{Catalog, CohortId, Digest, ProductId, Selector};
 use tidegate_planning::deployment::{Count, Counter, Intent, Plan, Preview, wire};
 use tidegate_replica::DryRun;
@@ -12,14 +12,20 @@ use crate::limits::DEVICES_SCANNED_MAX;
 use crate::scans::{Demand, Scanned};
 
 /// Counts the known devices of a cohort that match a selector, within the limits of one page.
-pub(super) fn count(catalog: &Catalog, health: &Health, product: &ProductId, cohort: &CohortId, selector: &Selector) -> Count {
+pub(super) fn count(
+    catalog: &Catalog,
+    fleet_state: &FleetState,
+    product: &ProductId,
+    cohort: &CohortId,
+    selector: &Selector,
+) -> Count {
     let Some(product) = catalog.products().get(product).map(|stored| &stored.body) else { return Count::default() };
     // The index takes one value per attribute.
     let single = selector.attributes.iter().filter(|(_, values)| values.len() == 1);
     let attributes = single.filter_map(|(name, values)| Some((name.clone(), values.first()?.clone()))).collect();
     let filter = DeviceFilter { attributes, ..DeviceFilter::default() };
-    let found = selector.devices.is_empty().then(|| known_devices(catalog, health, product, None, &filter));
-    let listed = selector.devices.iter().map(|key| known_device(catalog, health, product, key));
+    let found = selector.devices.is_empty().then(|| known_devices(catalog, fleet_state, product, None, &filter));
+    let listed = selector.devices.iter().map(|key| known_device(catalog, fleet_state, product, key));
     let mut rows = listed.chain(found.into_iter().flatten().map(|row| row.device)).fuse();
     let matches = |device: &KnownDevice| device.cohort.as_ref() == Some(cohort) && selector.matches(device);
     let devices = rows.by_ref().take(DEVICES_SCANNED_MAX).flatten().filter(matches).take(Count::ENOUGH).count();

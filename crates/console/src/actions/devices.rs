@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use tidegate_controller::known_device;
 use tidegate_controller::scans::{failed_releases, operator_holds};
+use tidegate_fleet::known_device;
 use tidegate_model::{
     BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, HoldKind, HoldScope, HoldSpec, ObjectKind, ObjectRef,
     OverrideId, OverrideSpec, OverrideTarget, Product, ProductId, Spec, Transition, Verb,
@@ -128,7 +128,7 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
 pub(super) fn record(cx: &Context<'_>, product: &Product, key: &DeviceKey) -> Option<Device> {
     let stored = cx.view.catalog.records().get(&product.id, key.as_str()).map(|record| record.to_stored(&product.id).body);
     stored.or_else(|| {
-        known_device(&cx.view.catalog, &cx.view.health, product, key).map(|_| Device::new(key.clone(), product.id.clone()))
+        known_device(&cx.view.catalog, &cx.view.fleet_state, product, key).map(|_| Device::new(key.clone(), product.id.clone()))
     })
 }
 
@@ -183,7 +183,7 @@ pub fn clear(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> 
     let (mut plan, mut commands) =
         (Plan { verb: "Clear failures", devices: selection(dialog, "Clear the failures of")?, ..Plan::default() }, Vec::new());
     for (product, key) in &plan.devices {
-        for release in failed_releases(&cx.view.catalog, &cx.view.health, product, key) {
+        for release in failed_releases(&cx.view.catalog, &cx.view.fleet_state, product, key) {
             let effect = format!("{key} may try {release} again, and its failures no longer count for that rollout.");
             plan.effects.extend((commands.len() < PAGE_ROWS).then_some(effect));
             plan.command_line += &format!("tidegate rollout clear {release}{} --reason REASON\n", flag("device", key.as_str()));

@@ -2,8 +2,8 @@
 
 use askama::Template;
 use tidegate_controller::scans::{failed_releases, operator_holds};
-use tidegate_controller::{KnownDevice, known_device};
 use tidegate_eligibility::Reason;
+use tidegate_fleet::{KnownDevice, known_device};
 use tidegate_model::{DeviceKey, HoldScope, ObjectRef, OverrideTarget, ProductId, Span, Timestamp};
 use tidegate_proto::admin::v1::RecordedEvent;
 use tidegate_proto::device::v1::{CheckResponse, InstallEventKind, TraceStep};
@@ -37,7 +37,7 @@ struct DevicePage<'a> {
 pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let product = cx.product(cx.params.get("product"))?;
     let key = DeviceKey::new(cx.params.all("key").next().unwrap_or_default()).map_err(invalid("key"))?;
-    let (device, product) = (known_device(&cx.view.catalog, &cx.view.health, product, &key), &product.id);
+    let (device, product) = (known_device(&cx.view.catalog, &cx.view.fleet_state, product, &key), &product.id);
     let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.clone(), key.clone())))?;
     let decision = cx.admin.explain_device(cx.caller, cx.view, product, device.clone(), cx.params.optional("version")).await;
     let events = cx.admin.device_events(cx.caller, product, &key, PAGE_ROWS).await;
@@ -46,7 +46,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
         Err(error) => (Badge::new(Tone::Neutral, "Unknown"), format!("No decision is possible: {error}.")),
     };
     let (decision, name) = (decision.unwrap_or_default(), format!("{product}/{key}"));
-    let has_failures = !failed_releases(&cx.view.catalog, &cx.view.health, product, &key).is_empty();
+    let has_failures = !failed_releases(&cx.view.catalog, &cx.view.fleet_state, product, &key).is_empty();
     let actions = [("Clear failures", "clear"), ("Hold", "hold"), ("Override", "override"), ("Move to cohort", "move")];
     let actions = actions.into_iter().skip(usize::from(!has_failures)).filter(|_| cx.may_write());
     let page = DevicePage {

@@ -4,7 +4,7 @@ use askama::Template;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::StatusCode;
 use tidegate_controller::scans::{DeviceStatus, Hit, Query, SortBy};
-use tidegate_controller::{DeviceFilter, KnownDevice, known_device};
+use tidegate_fleet::{DeviceFilter, KnownDevice, known_device};
 use tidegate_model::{DeviceKey, ProductId, ReleaseId, pairs, version_of};
 use tidegate_platform::csv;
 use tidegate_replica::{RequestError, Result};
@@ -89,7 +89,7 @@ impl Devices<'_> {
     }
 
     fn add(&mut self, cx: &Context<'_>, Hit { key, product, status, error }: &Hit) {
-        let find = |product| known_device(&cx.view.catalog, &cx.view.health, product, key);
+        let find = |product| known_device(&cx.view.catalog, &cx.view.fleet_state, product, key);
         let Some(device) = cx.product(product.as_str()).ok().and_then(find) else { return };
         let (name, cohort) = (format!("{product}/{key}"), device.cohort.as_ref().map_or("no cohort", |id| id.as_str()));
         let mut facts: String = attributes(&device).chain(device.tags.iter().cloned()).collect::<Vec<_>>().join(", ");

@@ -66,8 +66,12 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let mut rollouts = Table::new("Rollouts in progress", &ROLLOUT_COLUMNS, "No rollout is in progress.");
     index.active.iter().take(SUMMARY_ROWS).for_each(|stored| summary::add_rollout(&mut rollouts, cx, &stored.body));
     rollouts.mention_rest(index.active.len());
-    let fleets =
-        overview.products.iter().take(FLEETS).map(|(id, _)| (id, cx.view.health.usage(id).devices)).filter(|fleet| fleet.1 > 0);
+    let fleets = overview
+        .products
+        .iter()
+        .take(FLEETS)
+        .map(|(id, _)| (id, cx.view.fleet_state.usage(id).devices))
+        .filter(|fleet| fleet.1 > 0);
     let home = Home {
         attention,
         more: urgent.saturating_sub(rows),

@@ -48,16 +48,16 @@ pub fn products(cx: &Context<'_>) -> Page {
         cx.view.catalog.products().keys().filter(|id| part.is_empty() || id.as_str().contains(&part)).collect();
     let (sort, is_descending) = table.sort(cx, &[("Product", "product"), ("Devices", "devices")], "product");
     if sort == "devices" {
-        found.sort_by_cached_key(|id| cx.view.health.usage(id).devices);
+        found.sort_by_cached_key(|id| cx.view.fleet_state.usage(id).devices);
     }
     if is_descending {
         found.reverse();
     }
     for id in &found[table.page(cx, found.len())] {
-        let total = cx.view.health.usage(id).devices;
+        let total = cx.view.fleet_state.usage(id).devices;
         let (runs, devices) = cx
             .view
-            .health
+            .fleet_state
             .current_versions(id)
             .filter(|(runs, _)| runs.is_some())
             .max_by_key(|count| count.1)
@@ -150,7 +150,7 @@ fn graph(cx: &Context<'_>, releases: &[&Release], has_other_cohort: bool) -> Tab
     let indexes: BTreeMap<_, _> = releases.iter().enumerate().map(|(index, release)| (&release.id, index)).collect();
     let successors: Vec<_> = releases.iter().map(|release| indexes.get(release.next.as_ref()?).copied()).collect();
     let counts: BTreeMap<_, _> =
-        releases.iter().take(1).flat_map(|release| cx.view.health.current_versions(&release.product)).collect();
+        releases.iter().take(1).flat_map(|release| cx.view.fleet_state.current_versions(&release.product)).collect();
     let devices = |release: &Release| counts.get(&Some(&release.id)).copied().unwrap_or_default();
     let (total, folds) = (releases.iter().map(|release| devices(release)).sum(), cx.params.optional("all").is_none());
     let row = |(position, (index, node)): (usize, (usize, Node))| {

@@ -11,7 +11,7 @@ pub fn redirect(cx: &Context<'_>) -> Reply {
     let (text, catalog) = (cx.params.get("q"), &cx.view.catalog);
     let links = |key: DeviceKey| {
         let products = catalog.products().keys().filter(|product| {
-            cx.view.health.last_sighting(product, &key).is_some() || catalog.records().get(product, key.as_str()).is_some()
+            cx.view.fleet_state.last_sighting(product, &key).is_some() || catalog.records().get(product, key.as_str()).is_some()
         });
         products.take(2).map(|product| device_link(product, &key)).collect()
     };

@@ -146,7 +146,7 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
             release_cell(&release.id).note(format!("{} / {}", release.product, release.cohort)),
             Cell::badge(&badge(cx, release)),
             stage.unwrap_or_default(),
-            outcomes_cell([total.succeeded, total.failed, total.running], cx.view.health.usage(&release.product).devices),
+            outcomes_cell([total.succeeded, total.failed, total.running], cx.view.fleet_state.usage(&release.product).devices),
             Cell::short(rollout.activated_at.map(|at| cx.ago(at)).unwrap_or_default()),
             Cell::buttons(button(cx, release, Action::Pause, "Pause")),
         ],
@@ -157,7 +157,7 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
 pub fn versions(cx: &Context<'_>, product: &ProductId, rows: usize) -> Table {
     let mut table =
         Table::new(format!("Versions of {product}"), &["Version", "Share", "Devices"], "No device has checked in yet.");
-    let mut counts: Vec<_> = cx.view.health.current_versions(product).collect();
+    let mut counts: Vec<_> = cx.view.fleet_state.current_versions(product).collect();
     counts.sort_by_key(|(_, devices)| Reverse(*devices));
     let total = counts.iter().map(|(_, devices)| devices).sum();
     for (runs, devices) in counts.iter().take(rows) {

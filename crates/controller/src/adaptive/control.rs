@@ -5,6 +5,7 @@
 //! of a rollout.
 
 use std::collections::BTreeMap;
+use tidegate_fleet::crashes::evidence;
 
 use crate::limits::{ANECDOTAL_CRASHES_MAX, CANARY_GROUPS, FALSE_ALARMS, LOST_PROVEN_MIN, OUTAGE_REPEATS_PART};
 
@@ -78,13 +79,6 @@ pub(crate) struct Overdue {
     slices: BTreeMap<Option<String>, Arms>,
     /// The proven devices that got the release first, in ever smaller groups.
     pub(crate) canaries: [Share; CANARY_GROUPS],
-}
-
-/// The log-likelihood ratio of one affected device, between twice the control group's rate and the same rate. `share` of all
-/// devices are updated.
-pub(crate) fn evidence(share: f64, is_updated: bool) -> f64 {
-    // libm rounds identically on all platforms.
-    libm::log(if is_updated { 2.0 } else { 1.0 } / (1.0 + share))
 }
 
 impl Arms {

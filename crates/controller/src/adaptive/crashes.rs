@@ -6,11 +6,11 @@
 use tidegate_model::{Span, Timestamp};
 
 use super::{Census, Standing, Timing};
-use crate::bucket::end_of;
-use crate::health::History;
-use crate::health::trial::{Moment, Trial};
 use crate::limits::{FREQUENT_WINDOWS, RECURRENCE_LOOKBACKS, RECURRENCE_MAX, RECURRENCE_WINDOWS};
 use crate::sequential::Weights;
+use tidegate_fleet::History;
+use tidegate_fleet::attempt::{Attempt, Moment};
+use tidegate_fleet::bucket::end_of;
 
 /// A device's crashes that began after the [window](Timing::crash_window).
 #[derive(Clone, Copy)]
@@ -39,8 +39,8 @@ impl Unsettled {
     }
 }
 
-fn is_within(trial: &Trial, crash: &Moment, span: Span) -> bool {
-    trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, span))
+fn is_within(attempt: &Attempt, crash: &Moment, span: Span) -> bool {
+    attempt.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, span))
 }
 
 impl Timing {
@@ -55,9 +55,9 @@ impl Timing {
     }
 
     /// Whether a device's crashes on its previous release show that those on this one are usual. One does not explain frequent ones.
-    pub(crate) fn excuses(&self, history: &History, trial: &Trial) -> bool {
+    pub(crate) fn excuses(&self, history: &History, attempt: &Attempt) -> bool {
         let gap_max = self.crash_window().times(FREQUENT_WINDOWS);
-        if matches!(self.new_crashes(trial), [_, previous, last] if last.at <= previous.at.plus(gap_max)) {
+        if matches!(self.new_crashes(attempt), [_, previous, last] if last.at <= previous.at.plus(gap_max)) {
             history.crashed_twice_before.is_some_and(|before| before <= self.recurrence())
         } else {
             history.crashed_before.is_some_and(|before| before <= self.recurrence().times(RECURRENCE_LOOKBACKS))
@@ -66,37 +66,38 @@ impl Timing {
 
     /// The standing that early crashes, or a crash loop, give a device. A gate that learns allows as much time for the first as it
     /// looks back before the update.
-    pub(crate) fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
+    pub(crate) fn after_crashes(&self, attempt: &Attempt) -> Option<Standing> {
         let strike_window = if self.learned.is_some() { self.crash_window() } else { self.soak };
         let standing = |crashes: &[Moment]| {
             let first = crashes.first()?;
             let is_repeated = |previous: &Moment, last: &Moment| last.at <= previous.at.plus(self.configured);
-            if matches!(crashes, [.., previous, last] if is_within(trial, first, self.soak) || is_repeated(previous, last)) {
+            if matches!(crashes, [.., previous, last] if is_within(attempt, first, self.soak) || is_repeated(previous, last)) {
                 return Some(Standing::Failed);
             }
-            ((is_within(trial, first, strike_window) || self.was_stopped) && trial.healthy_since().is_some())
+            ((is_within(attempt, first, strike_window) || self.was_stopped) && attempt.healthy_since().is_some())
                 .then_some(Standing::Crashed { is_once: crashes.len() == 1 })
         };
-        let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
-        let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure);
-        standing(self.new_crashes(trial)).or_else(|| acknowledged().and(Some(Standing::Acknowledged { has_rolled_back: false })))
+        let has_new_failure = attempt.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
+        let acknowledged = || standing(&attempt.crashes).filter(|_| !has_new_failure);
+        standing(self.new_crashes(attempt))
+            .or_else(|| acknowledged().and(Some(Standing::Acknowledged { has_rolled_back: false })))
     }
 
     /// The crashes that [`Self::after_crashes`] leaves out; `None` unless the gate learns.
-    pub(crate) fn late_crashes(&self, trial: &Trial) -> Option<LateCrashes> {
-        let (crashes, _) = (self.new_crashes(trial), self.learned.and(trial.healthy_since())?);
+    pub(crate) fn late_crashes(&self, attempt: &Attempt) -> Option<LateCrashes> {
+        let (crashes, _) = (self.new_crashes(attempt), self.learned.and(attempt.healthy_since())?);
         let (first, last) = crashes.first().zip(crashes.last())?;
-        if matches!(self.after_crashes(trial), Some(Standing::Crashed { .. } | Standing::Failed)) {
+        if matches!(self.after_crashes(attempt), Some(Standing::Crashed { .. } | Standing::Failed)) {
             return None;
         }
-        let gap = if is_within(trial, first, self.recurrence()) { self.recurrence() } else { self.crash_window() };
+        let gap = if is_within(attempt, first, self.recurrence()) { self.recurrence() } else { self.crash_window() };
         let recurs_until = crashes.iter().nth_back(1).map(|previous| end_of(previous.at, gap)).filter(|until| last.at < *until);
         let until = end_of(last.at, self.crash_window());
         Some(LateCrashes { is_strike: recurs_until.is_some(), until: recurs_until.map_or(until, |recurs| recurs.max(until)) })
     }
 
     /// The crashes that no operator has acknowledged.
-    fn new_crashes<'a>(&self, trial: &'a Trial) -> &'a [Moment] {
-        &trial.crashes[trial.crashes.iter().take_while(|crash| self.covers(**crash)).count()..]
+    fn new_crashes<'a>(&self, attempt: &'a Attempt) -> &'a [Moment] {
+        &attempt.crashes[attempt.crashes.iter().take_while(|crash| self.covers(**crash)).count()..]
     }
 }

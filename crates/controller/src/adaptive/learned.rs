@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Catalog, Outcomes, Product, Release, ReleaseId, RolloutState, Span};
 
-use crate::health::Health;
-use crate::health::index::Name;
-use crate::health::totals::add_totals;
 use crate::limits::{
     HISTORY_OUTCOMES_MIN, HISTORY_RELEASES_MAX, INSTALL_PERCENTILE, MODEL_ATTRIBUTE, SLICE_DEVICES_MIN, SLICE_VALUES_MAX,
     SLICED_ATTRIBUTES_MAX, STALL_RATES,
 };
 use crate::sequential::Weights;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::index::Name;
+use tidegate_fleet::totals::add_totals;
 
 /// The habits of a fleet. The default is a fleet about which nothing is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -42,22 +42,23 @@ pub(crate) struct Habits {
 }
 
 impl Habits {
-    pub(crate) fn of(catalog: &Catalog, health: &Health, product: &Product) -> Self {
+    pub(crate) fn of(catalog: &Catalog, fleet_state: &FleetState, product: &Product) -> Self {
         let running: BTreeMap<_, _> =
-            health.current_versions(&product.id).filter_map(|(runs, devices)| Some((runs?, devices))).collect();
+            fleet_state.current_versions(&product.id).filter_map(|(runs, devices)| Some((runs?, devices))).collect();
         let rank = |id| {
             let rollout = &catalog.releases().get(id)?.body.rollout;
             (rollout.state == RolloutState::Completed).then(|| (running.get(id), rollout.activated_at, id))
         };
-        let mut ranked: Vec<_> = health.attempted_releases(&product.id).filter_map(rank).collect();
+        let mut ranked: Vec<_> = fleet_state.attempted_releases(&product.id).filter_map(rank).collect();
         ranked.sort_unstable_by(|a, b| b.cmp(a));
         let earlier = ranked.into_iter().map(|(.., id)| id).take(HISTORY_RELEASES_MAX);
-        let history = earlier.map(|id| (id.clone(), health.total_outcomes(id), install_time(health, id, INSTALL_PERCENTILE)));
-        let measured = health.check_interval(&product.id);
-        let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(health, product));
-        let reports_progress = health.attempted_releases(&product.id).any(|id| {
-            health.trials(id).is_some_and(|trials| trials.durations.percentile(100) > Some(Span::ZERO))
-                || health.outcomes(id).values().any(|outcomes| outcomes.running > 0)
+        let history =
+            earlier.map(|id| (id.clone(), fleet_state.total_outcomes(id), install_time(fleet_state, id, INSTALL_PERCENTILE)));
+        let measured = fleet_state.check_interval(&product.id);
+        let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(fleet_state, product));
+        let reports_progress = fleet_state.attempted_releases(&product.id).any(|id| {
+            fleet_state.attempts_at(id).is_some_and(|attempts| attempts.durations.percentile(100) > Some(Span::ZERO))
+                || fleet_state.outcomes(id).values().any(|outcomes| outcomes.running > 0)
         });
         Self {
             without_history: Learned { check_interval, reports_progress, attributes, ..Learned::default() },
@@ -101,9 +102,9 @@ impl Learned {
 
     /// No longer an interval than `before`, while devices hold the release that have missed a deadline which others met. A new
     /// measurement must not end that hold.
-    pub(crate) fn keeping_hold(self, before: Option<Self>, health: &Health, release: &Release) -> Self {
+    pub(crate) fn keeping_hold(self, before: Option<Self>, fleet_state: &FleetState, release: &Release) -> Self {
         let is_held = crate::is_held_for_silence(release);
-        let before = before.filter(|_| is_held && install_time(health, &release.id, INSTALL_PERCENTILE).is_some());
+        let before = before.filter(|_| is_held && install_time(fleet_state, &release.id, INSTALL_PERCENTILE).is_some());
         let kept = before.and_then(|before| before.check_interval.min(self.check_interval));
         Self { check_interval: kept.or(self.check_interval), ..self }
     }
@@ -123,8 +124,8 @@ impl Learned {
 }
 
 /// The time within which this percentage of the successful installations of a release have ended.
-pub(crate) fn install_time(health: &Health, release: &ReleaseId, percent: u64) -> Option<Span> {
-    health.trials(release)?.durations.percentile(percent)
+pub(crate) fn install_time(fleet_state: &FleetState, release: &ReleaseId, percent: u64) -> Option<Span> {
+    fleet_state.attempts_at(release)?.durations.percentile(percent)
 }
 
 fn is_near(a: Option<Span>, b: Option<Span>) -> bool {
@@ -135,19 +136,19 @@ fn is_near(a: Option<Span>, b: Option<Span>) -> bool {
 }
 
 /// The reported attributes with the fewest values, if they have several and each is shared by many devices.
-fn sliced_attributes(health: &Health, product: &Product) -> [Option<Name>; SLICED_ATTRIBUTES_MAX] {
-    let values_max = usize::try_from(health.usage(&product.id).devices / SLICE_DEVICES_MIN).unwrap_or(usize::MAX);
+fn sliced_attributes(fleet_state: &FleetState, product: &Product) -> [Option<Name>; SLICED_ATTRIBUTES_MAX] {
+    let values_max = usize::try_from(fleet_state.usage(&product.id).devices / SLICE_DEVICES_MIN).unwrap_or(usize::MAX);
     let excluded = [
         MODEL_ATTRIBUTE,
         "cohort",
-        crate::health::facts::VERSION_ATTRIBUTE,
+        tidegate_fleet::facts::VERSION_ATTRIBUTE,
         tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE,
         tidegate_model::update_slots::QUEUED_ATTRIBUTE,
     ]
     .map(Name::of);
     let is_sliced =
         |(name, values): &(Name, usize)| (2..=values_max.min(SLICE_VALUES_MAX)).contains(values) && !excluded.contains(name);
-    let mut names: Vec<_> = health.attribute_names(&product.id).filter(is_sliced).collect();
+    let mut names: Vec<_> = fleet_state.attribute_names(&product.id).filter(is_sliced).collect();
     names.sort_unstable_by_key(|(name, values)| (*values, *name));
     names.truncate(SLICED_ATTRIBUTES_MAX);
     names.sort_unstable();

@@ -15,15 +15,15 @@ use super::slice_set::SliceSet;
 use super::{Census, Membership, Overtaken, Population, Tests};
 use crate::batch;
 use crate::gate_counts::GateCounts;
-use crate::health::Health;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::ledgers::Ledgers;
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
-    INSTALL_PERCENTILE, OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG,
-    SPARE_KNOWN_PART,
+    INSTALL_PERCENTILE, OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// The admissions of an adaptive stage at one instant.
 pub(crate) struct Slots<'a> {
@@ -45,14 +45,14 @@ impl<'a> Slots<'a> {
     /// `None` unless the current stage has an adaptive gate.
     pub(crate) fn of(
         catalog: &'a Catalog,
-        health: &Health,
+        fleet_state: &FleetState,
         view: &'a RolloutView<'a>,
         ledgers: &'a Ledgers,
         now: Timestamp,
     ) -> Option<Self> {
         let (stage, ledger) = (view.stage()?, ledgers.get(view.release())?);
         let (population, overtaken) = (&ledger.summary().population, ledgers.overtaken_by(view.release()));
-        let own_install = install_time(health, &view.release().id, INSTALL_PERCENTILE);
+        let own_install = install_time(fleet_state, &view.release().id, INSTALL_PERCENTILE);
         let (tests, slow_failures) = (ledger.tests(stage)?, ledger.rules().timing?.slow_failures(own_install));
         Some(Self { catalog, view, stage, ledger, population, tests, overtaken, slow_failures, own_install, now })
     }

@@ -1,7 +1,7 @@
 //! The states of a device in a rollout.
 
-use crate::event::Ending;
-use crate::health::Skip;
+use tidegate_fleet::Ending;
+use tidegate_fleet::Skip;
 
 /// A device's state in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

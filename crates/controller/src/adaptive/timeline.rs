@@ -4,11 +4,12 @@ use tidegate_model::{Span, Timestamp, cadence};
 
 use super::standing::{Proof, Stall, Standing};
 use super::timing::Timing;
-use crate::bucket::end_of;
 use crate::contact::{Contact, next_logged_wait};
-use crate::event::Ending;
-use crate::health::trial::{Outcome, Trial};
-use crate::limits::{LOST_AFTER_DEADLINES, PRESENCE_LAG, SIGHTING_LAG};
+use crate::limits::{LOST_AFTER_DEADLINES, PRESENCE_LAG};
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::{Attempt, Outcome};
+use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
 pub(crate) type Timeline = [Option<(Option<Timestamp>, Standing)>; 5];
@@ -46,50 +47,58 @@ fn delayed(mut timeline: Timeline, at: Timestamp) -> Timeline {
 }
 
 impl Timing {
-    pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, contact: Contact, now: Timestamp) -> Standing {
+    pub(crate) fn standing(&self, attempt: Option<&Attempt>, offer: Offer, contact: Contact, now: Timestamp) -> Standing {
         let reached =
-            self.timeline(trial, offer, contact).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
-        let recurs = trial.and_then(|trial| self.late_crashes(trial)).is_some_and(|late| late.is_strike);
-        let crashed =
-            if recurs { Some(Standing::Crashed { is_once: false }) } else { trial.and_then(|trial| self.after_crashes(trial)) };
+            self.timeline(attempt, offer, contact).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
+        let recurs = attempt.and_then(|attempt| self.late_crashes(attempt)).is_some_and(|late| late.is_strike);
+        let crashed = if recurs {
+            Some(Standing::Crashed { is_once: false })
+        } else {
+            attempt.and_then(|attempt| self.after_crashes(attempt))
+        };
         crashed.or(reached.map(|(_, standing)| standing)).unwrap_or(Standing::Waiting)
     }
 
     /// Whether the device was not offered the release, or waits without having begun. Its slot can then go to another.
-    pub(crate) fn needs_offer(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> bool {
-        let would_report = self.learned.is_some_and(|learned| learned.reports_progress || trial.is_some_and(|it| it.is_deferred));
-        let has_begun = trial.is_some_and(|trial| trial.reported_at.is_some() || !trial.outcomes.is_empty());
-        let timeline = self.timeline(trial, offer, contact);
+    pub(crate) fn needs_offer(&self, attempt: Option<&Attempt>, offer: Offer, contact: Contact) -> bool {
+        let would_report =
+            self.learned.is_some_and(|learned| learned.reports_progress || attempt.is_some_and(|it| it.is_deferred));
+        let has_begun = attempt.is_some_and(|attempt| attempt.reported_at.is_some() || !attempt.outcomes.is_empty());
+        let timeline = self.timeline(attempt, offer, contact);
         let is_deferred = || timeline.iter().flatten().any(|(_, standing)| *standing == Standing::Deferred);
         timeline[0] == Some((None, Standing::Waiting)) || would_report && !has_begun && is_deferred()
     }
 
     /// The standings apart from [crashes](Self::after_crashes).
-    pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> Timeline {
-        let Some(trial) = trial else {
+    pub(crate) fn timeline(&self, attempt: Option<&Attempt>, offer: Offer, contact: Contact) -> Timeline {
+        let Some(attempt) = attempt else {
             return offer.at.map_or(always(Standing::Waiting), |at| self.not_installing(at, contact, false));
         };
-        match (trial.outcomes.last(), trial.lifetime()) {
+        match (attempt.outcomes.last(), attempt.lifetime()) {
             (_, Some((since, None))) => self.after_success(since, contact),
-            (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer, contact),
-            (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => {
+            (Some(last), _) if !self.covers(last.ingested) => self.after_failure(attempt, last, offer, contact),
+            (Some(last), _) if attempt.reported_at.is_none_or(|at| at <= last.ingested.at) => {
                 always(Standing::Acknowledged { has_rolled_back: last.ending == Ending::RolledBack })
             }
-            (Some(_), _) => self.without_outcome(trial, trial.reported_at, contact),
+            (Some(_), _) => self.without_outcome(attempt, attempt.reported_at, contact),
             (None, _) => {
                 // Its deadline starts again when it begins, because it may have waited for a window since its offer.
-                let offered_at = offer.at.filter(|_| self.learned.is_none() || trial.reported_at.is_none());
-                self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offered_at).min(), contact)
+                let offered_at = offer.at.filter(|_| self.learned.is_none() || attempt.reported_at.is_none());
+                self.without_outcome(
+                    attempt,
+                    attempt.began_at.or(attempt.reported_at).into_iter().chain(offered_at).min(),
+                    contact,
+                )
             }
         }
     }
 
     /// When the device reported success, and how it ended. `None` if that is acknowledged.
-    pub(crate) fn lifetime(&self, trial: &Trial) -> Option<(Timestamp, Option<End>)> {
-        let (since, failed_at) = trial.lifetime()?;
-        let crashed = match self.after_crashes(trial) {
+    pub(crate) fn lifetime(&self, attempt: &Attempt) -> Option<(Timestamp, Option<End>)> {
+        let (since, failed_at) = attempt.lifetime()?;
+        let crashed = match self.after_crashes(attempt) {
             Some(Standing::Acknowledged { .. }) => return None,
-            Some(Standing::Failed) => trial.crashes.last().map(|crash| End::Crashes(crash.at)),
+            Some(Standing::Failed) => attempt.crashes.last().map(|crash| End::Crashes(crash.at)),
             _ => None,
         };
         Some((since, failed_at.map(End::Failure).or(crashed)))
@@ -143,8 +152,8 @@ impl Timing {
         if self.covers_loss(at) { ACKNOWLEDGED } else { Standing::Missing }
     }
 
-    fn after_failure(&self, trial: &Trial, last: &Outcome, offer: Offer, contact: Contact) -> Timeline {
-        let failures = || trial.outcomes.iter().rev().take_while(|outcome| outcome.ending.is_failure());
+    fn after_failure(&self, attempt: &Attempt, last: &Outcome, offer: Offer, contact: Contact) -> Timeline {
+        let failures = || attempt.outcomes.iter().rev().take_while(|outcome| outcome.ending.is_failure());
         if failures().any(|outcome| outcome.ending == Ending::RolledBack) {
             return always(Standing::RolledBack);
         }
@@ -154,18 +163,18 @@ impl Timing {
         if faults.any(|at| Some(at) != fault) {
             return always(Standing::Failed);
         }
-        let is_late = self.learned.and(trial.began_at).is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
-        let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
+        let is_late = self.learned.and(attempt.began_at).is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
+        let reported_at = attempt.reported_at.unwrap_or(last.ingested.at);
         // It has counted as failed until this retry, whose mere start must not let the rollout grow.
         let retries_late = self.learned.and(self.retry).is_some_and(|retry| reported_at > last.ingested.at.plus(retry));
         let retrying = Standing::Retrying { is_late: is_late || retries_late };
         let timeline = match fault {
-            None if trial.is_installing() => return self.without_outcome(trial, Some(reported_at), contact),
+            None if attempt.is_installing() => return self.without_outcome(attempt, Some(reported_at), contact),
             None => {
                 let stall = Stall::DownloadError;
-                self.unfinished(Standing::Stalled(stall), trial.began_at.unwrap_or(reported_at), stall)
+                self.unfinished(Standing::Stalled(stall), attempt.began_at.unwrap_or(reported_at), stall)
             }
-            Some(_) if trial.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, Stall::Other),
+            Some(_) if attempt.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, Stall::Other),
             Some(_) => {
                 let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
                 [Some((None, retrying)), failed, None, None, None]
@@ -176,19 +185,19 @@ impl Timing {
     }
 
     /// An attempt that began at `began_at` and has no outcome.
-    fn without_outcome(&self, trial: &Trial, began_at: Option<Timestamp>, contact: Contact) -> Timeline {
-        if trial.is_deferred {
+    fn without_outcome(&self, attempt: &Attempt, began_at: Option<Timestamp>, contact: Contact) -> Timeline {
+        if attempt.is_deferred {
             return always(Standing::Deferred);
         }
         let Some(began_at) = began_at else { return always(Standing::Waiting) };
-        let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) else {
-            return self.not_installing(began_at, contact, trial.reported_at.is_some());
+        let Some(reported_at) = attempt.reported_at.filter(|_| attempt.is_installing()) else {
+            return self.not_installing(began_at, contact, attempt.reported_at.is_some());
         };
         let Some(silence) = self.silence else { return always(Standing::InProgress) };
         // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead. A gate
         // that learns then leaves it stalled, and any other takes it to be silent.
         let checked_at =
-            contact.last_at.filter(|at| *at > reported_at && (trial.rebooted_at.is_none() || self.learned.is_some()));
+            contact.last_at.filter(|at| *at > reported_at && (attempt.rebooted_at.is_none() || self.learned.is_some()));
         let awaited_from =
             if self.is_completed() { Some(next_logged_wait(self.configured, reported_at, checked_at)) } else { checked_at };
         let quiet_since = awaited_from.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
@@ -202,7 +211,7 @@ impl Timing {
         // Only a device that is not silent outlasts this.
         let stalled_after = self.stalled_after().max(if checked_at.is_none() { self.own_silence } else { Span::ZERO });
         let stalled = (Some(end_of(began_at, stalled_after)), Standing::Stalled(Stall::Other));
-        let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
+        let may_defer = attempt.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), self.waiting(true)));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));

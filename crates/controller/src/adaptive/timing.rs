@@ -4,16 +4,16 @@ use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timest
 
 use super::learned::{Learned, install_time};
 use super::pace::Pace;
-use crate::bucket::end_of;
 use crate::contact::Contact;
-use crate::health::Health;
-use crate::health::trial::{Baseline, Moment};
 use crate::limits::{
     INSTALL_PERCENTILE, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE,
     SILENT_DEADLINES_MAX,
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::attempt::{Baseline, Moment};
+use tidegate_fleet::bucket::end_of;
 
 /// The time limits of a stage.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -54,7 +54,7 @@ impl Timing {
     pub(crate) fn of(
         catalog: &Catalog,
         view: &RolloutView<'_>,
-        health: &Health,
+        fleet_state: &FleetState,
         learn: impl FnOnce() -> Learned,
     ) -> Option<Self> {
         let (stage, rollout) = (view.stage()?, view.rollout());
@@ -69,7 +69,7 @@ impl Timing {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
             configured,
-            own_silence: own_silence_limit(health, &view.release().id, configured, learned),
+            own_silence: own_silence_limit(fleet_state, &view.release().id, configured, learned),
             learned,
             needs_user: view.release().install_mode != InstallMode::Auto,
             expects_waits: true,
@@ -79,7 +79,7 @@ impl Timing {
             rolled_back_at: withdrawal::rollback_since(rollout),
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
-            acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
+            acknowledged: rollout.acknowledged_at.map(|at| (at, fleet_state.baseline(&view.release().id, at))),
             continued_at: rollout
                 .stage_opened_at
                 .filter(|_| gate.learn && pacing::continues_pace(&view.policy, rollout.stage_index as usize)),
@@ -89,7 +89,7 @@ impl Timing {
                 Some(view.opened_at().unwrap_or_default())
             },
         };
-        Some(Self { expects_waits: timing.may_wait(health, &view.release().id), ..timing })
+        Some(Self { expects_waits: timing.may_wait(fleet_state, &view.release().id), ..timing })
     }
 
     pub(crate) fn is_completed(&self) -> bool {
@@ -97,17 +97,17 @@ impl Timing {
     }
 
     /// Whether the evidence since has changed a limit clearly. `check_interval` is the median that the nodes have measured.
-    pub(crate) fn is_outdated(&self, health: &Health, release: &ReleaseId, check_interval: Option<Span>) -> bool {
+    pub(crate) fn is_outdated(&self, fleet_state: &FleetState, release: &ReleaseId, check_interval: Option<Span>) -> bool {
         self.learned.is_some_and(|learned| learned.is_outdated_by(check_interval))
-            || self.own_silence != own_silence_limit(health, release, self.configured, self.learned)
-            || self.expects_waits != self.may_wait(health, release)
+            || self.own_silence != own_silence_limit(fleet_state, release, self.configured, self.learned)
+            || self.expects_waits != self.may_wait(fleet_state, release)
     }
 
     /// Whether a device that has begun and does not finish may be waiting for a window, a lock or its user. It hangs instead if nearly
     /// all earlier installations finished or, with few of those, if most of the release's own were prompt.
-    fn may_wait(&self, health: &Health, release: &ReleaseId) -> bool {
+    fn may_wait(&self, fleet_state: &FleetState, release: &ReleaseId) -> bool {
         let Some(learned) = self.learned.filter(|it| !self.needs_user && !it.leaves_unfinished()) else { return true };
-        let own = install_time(health, release, PROMPT_PERCENTILE);
+        let own = install_time(fleet_state, release, PROMPT_PERCENTILE);
         if learned.has_rates {
             return own > Some(self.deadline);
         }
@@ -188,8 +188,8 @@ impl Timing {
 }
 
 /// The `configured` deadline, or the multiple of it that the release's own installations need if there are no earlier ones to learn from.
-fn own_silence_limit(health: &Health, release: &ReleaseId, configured: Span, learned: Option<Learned>) -> Span {
-    let own = learned.filter(|it| it.install.is_none()).and_then(|_| install_time(health, release, INSTALL_PERCENTILE));
+fn own_silence_limit(fleet_state: &FleetState, release: &ReleaseId, configured: Span, learned: Option<Learned>) -> Span {
+    let own = learned.filter(|it| it.install.is_none()).and_then(|_| install_time(fleet_state, release, INSTALL_PERCENTILE));
     let needed = with_margin(own.unwrap_or_default()).as_millis().div_ceil(configured.as_millis().max(1));
     // Silence must hold the rollout before it fails the gate.
     configured.times(needed.clamp(1, SILENT_DEADLINES_MAX - 1))

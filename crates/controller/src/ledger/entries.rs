@@ -10,7 +10,7 @@ use tidegate_model::Timestamp;
 
 use super::Change;
 use super::entry::{Entry, Period};
-use crate::bucket::add;
+use tidegate_fleet::bucket::add;
 
 #[derive(Clone, Debug)]
 pub(super) struct Entries {

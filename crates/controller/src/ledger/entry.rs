@@ -8,8 +8,9 @@ use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
 use crate::adaptive::control::Counted;
 use crate::adaptive::{Habit, Membership, Scope, Standing};
-use crate::event::Ending;
-use crate::limits::{COMPARISON_ATTRIBUTES, PREVIOUS_VERSION, SLICE_VALUES_MAX, SLICED_ATTRIBUTES_MAX};
+use crate::limits::{PREVIOUS_VERSION, SLICE_VALUES_MAX, SLICED_ATTRIBUTES_MAX};
+use tidegate_fleet::Ending;
+use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 
 /// One fact about a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,7 +22,7 @@ pub(super) enum Entry {
     /// It is in service, belongs to the cohort and matches the stage.
     Member { group: Group, is_untried: bool, is_awaited: bool },
     /// It reported an attempt while the stage was open.
-    Attempt(Attempt),
+    Attempt(CountedAttempt),
     /// Its attempt has no outcome, and it reported progress recently.
     InProgress { group: Group },
     /// It started in a stage that has passed and had a sequential test.
@@ -89,7 +90,7 @@ pub(super) enum Presence {
 
 /// A device's attempt in the current stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Attempt {
+pub(super) struct CountedAttempt {
     pub(super) group: Group,
     pub(super) ending: Option<Ending>,
     /// Whether it counts as failed because it missed the deadline.
@@ -162,7 +163,7 @@ impl Slices {
     }
 }
 
-impl Attempt {
+impl CountedAttempt {
     pub(super) fn is_acknowledged_failure(self) -> bool {
         self.ending.is_some_and(Ending::is_failure) && !self.is_new_failure
     }

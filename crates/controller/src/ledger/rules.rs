@@ -19,25 +19,27 @@ use tidegate_model::{
 };
 
 use super::candidates::{Candidate, Rank};
-use super::entry::{Attempt, Entry, Group, Labels, Period};
+use super::entry::{CountedAttempt, Entry, Group, Labels, Period};
 use super::leases::Slot;
 use crate::adaptive::{End, Habit, Learned, Timing};
-use crate::bucket::end_of;
 use crate::contact::ContactSamples;
-use crate::event::Ending;
-use crate::fleet::{Fleet, Known};
-use crate::health::trial::{Baseline, Trial};
-use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX, LEASE_INTERVALS};
+use crate::fleet::Fleet;
+use crate::limits::{IN_PROGRESS_MAX, LEASE_INTERVALS};
 use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
 use crate::{isolation, late, quota};
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::{Attempt, Baseline};
+use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::known::Known;
+use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 
 /// Everything that is known about one device and one release.
 pub(crate) struct DeviceRow<'a> {
     pub(crate) known: Known<'a>,
     pub(crate) is_in_cohort: bool,
     pub(crate) targeting: Targeting,
-    pub(crate) trial: Option<&'a Trial>,
+    pub(crate) attempt: Option<&'a Attempt>,
     pub(crate) is_on_roster: bool,
     pub(crate) is_dismissed: bool,
     /// Whether it runs the release's bundle. Only known once the last stage has passed.
@@ -110,12 +112,12 @@ impl Rules {
     /// The rules of the rollout's current stage; `None` if the stage does not exist. They keep what was `learned`, if that still holds.
     pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, learned: Option<Learned>) -> Option<Self> {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
-        let Fleet { catalog, health, product, .. } = *fleet;
+        let Fleet { catalog, fleet_state, product, .. } = *fleet;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
-        let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
-        let learn = || fleet.habits().learned_by(&release.id).keeping_hold(learned, health, release).or_similar(learned);
-        let timing = Timing::of(catalog, view, health, learn);
+        let acknowledged = rollout.acknowledged_at.map(|at| (at, fleet_state.baseline(&release.id, at)));
+        let learn = || fleet.habits().learned_by(&release.id).keeping_hold(learned, fleet_state, release).or_similar(learned);
+        let timing = Timing::of(catalog, view, fleet_state, learn);
         let check_interval = timing.and_then(|timing| timing.learned?.check_interval).unwrap_or_default();
         // Under `max_unavailable`, it takes a device one more check to get its offer.
         let queued = update_slots::limit_of(release, &view.policy)
@@ -160,7 +162,7 @@ impl Rules {
             control: cadence::control_interval(release, &view.policy)
                 // Otherwise its checks are not logged, and all would seem to be overdue.
                 .filter(|_| timing.is_some() && !is_completed && !is_withdrawn)
-                .map(|interval| (health.contact_samples(&release.product), interval)),
+                .map(|interval| (crate::contact::contact_samples(fleet_state, &release.product), interval)),
             opened_at: rollout.stage_opened_at.filter(|_| timing.is_some()).unwrap_or_default(),
             measuring: rollout.activated_at.zip(timing.and_then(|timing| {
                 Habit::measuring_time(product.check_interval().unwrap_or(POLL_INTERVAL_DEFAULT), timing.soak)
@@ -255,50 +257,51 @@ impl Rules {
         if let Some(timing) = &self.timing {
             return self.standing_entries(timing, row, group, labels, &mut emit);
         }
-        let overdue_at = row.trial.and_then(|trial| self.overdue_at(trial));
+        let overdue_at = row.attempt.and_then(|attempt| self.overdue_at(attempt));
         if self.is_member(row) {
-            let is_expected = self.admits_at_end(row) && row.trial.is_none_or(|trial| trial.began_in(self.index));
-            let is_untried = is_expected && row.trial.is_none_or(|trial| !trial.attempted(self.index));
-            let is_awaited = is_expected && row.trial.is_none_or(|trial| trial.ending_in(self.index).is_none());
+            let is_expected = self.admits_at_end(row) && row.attempt.is_none_or(|attempt| attempt.began_in(self.index));
+            let is_untried = is_expected && row.attempt.is_none_or(|attempt| !attempt.attempted(self.index));
+            let is_awaited = is_expected && row.attempt.is_none_or(|attempt| attempt.ending_in(self.index).is_none());
             emit(Entry::Member { group, is_untried, is_awaited }, Period::until(overdue_at));
             if let Some(at) = overdue_at {
                 emit(Entry::Member { group, is_untried, is_awaited: false }, Period::from(at));
             }
         }
-        let Some(trial) = row.trial else { return };
-        if let Some(stage) = trial.first_in.filter(|stage| self.tested.contains(stage)) {
-            emit(Entry::Earlier { stage, ending: trial.ending_since(self.baseline()) }, Period::ALWAYS);
+        let Some(attempt) = row.attempt else { return };
+        if let Some(stage) = attempt.first_in.filter(|stage| self.tested.contains(stage)) {
+            emit(Entry::Earlier { stage, ending: attempt.ending_since(self.baseline()) }, Period::ALWAYS);
         }
-        if let Some(until) = self.in_progress_until(trial) {
+        if let Some(until) = self.in_progress_until(attempt) {
             emit(Entry::InProgress { group }, Period::until(Some(until)));
         }
-        if trial.attempted(self.index) {
-            let mut attempt = |ending: Option<Ending>, is_overdue| Attempt {
+        if attempt.attempted(self.index) {
+            let mut counted = |ending: Option<Ending>, is_overdue| CountedAttempt {
                 group,
                 ending,
                 is_overdue,
-                is_own: trial.began_in(self.index) && self.stage.selector.matches(&row.known),
-                is_new_failure: ending.is_some_and(Ending::is_failure) && !self.is_acknowledged(trial, overdue_at),
+                is_own: attempt.began_in(self.index) && self.stage.selector.matches(&row.known),
+                is_new_failure: ending.is_some_and(Ending::is_failure) && !self.is_acknowledged(attempt, overdue_at),
                 site_hour: self
-                    .site_hour(&row.known, trial)
+                    .site_hour(&row.known, attempt)
                     .filter(|_| ending.is_some_and(Ending::is_failure))
                     .map(|(site, hour)| (labels.intern(site), hour)),
             };
-            emit(Entry::Attempt(attempt(trial.ending_in(self.index), false)), Period::until(overdue_at));
+            emit(Entry::Attempt(counted(attempt.ending_in(self.index), false)), Period::until(overdue_at));
             if let Some(at) = overdue_at {
-                emit(Entry::Attempt(attempt(Some(Ending::Failed), true)), Period::from(at));
+                emit(Entry::Attempt(counted(Some(Ending::Failed), true)), Period::from(at));
             }
         }
     }
 
     /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
     pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<End>)> {
-        let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
+        let attempt =
+            row.attempt.filter(|attempt| attempt.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
         if self.has_moved_on(row) {
-            return trial.lifetime().map(|(since, _)| (since, None));
+            return attempt.lifetime().map(|(since, _)| (since, None));
         }
-        let reported = || trial.lifetime().map(|(since, failed_at)| (since, failed_at.map(End::Failure)));
-        self.timing.map_or_else(reported, |timing| timing.lifetime(trial))
+        let reported = || attempt.lifetime().map(|(since, failed_at)| (since, failed_at.map(End::Failure)));
+        self.timing.map_or_else(reported, |timing| timing.lifetime(attempt))
     }
 
     /// The device's place in the queue for the roster, if it may join. After the last stage, the queue is for the waitlist.
@@ -337,7 +340,7 @@ impl Rules {
         if is_sized_by_fleet && self.is_member(row) {
             emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
         }
-        let healthy_since = row.trial.and_then(Trial::healthy_since).filter(|_| row.is_on_roster && self.timing.is_none());
+        let healthy_since = row.attempt.and_then(Attempt::healthy_since).filter(|_| row.is_on_roster && self.timing.is_none());
         if let (Exposure::Proven(proven), Some(since)) = (&self.stage.exposure, healthy_since) {
             emit(Entry::Proven, Period::from(end_of(since, proven.soak)));
         }
@@ -381,11 +384,11 @@ impl Rules {
     fn is_carried(&self, row: &DeviceRow<'_>) -> bool {
         let is_of_earlier_stage = || self.carried_selectors.iter().any(|selector| selector.matches(&row.known));
         (row.is_dismissed && self.is_pacing_ended || (row.is_dismissed || row.is_on_roster) && is_of_earlier_stage())
-            && row.trial.is_none_or(|trial| trial.began_in(self.index))
+            && row.attempt.is_none_or(|attempt| attempt.began_in(self.index))
     }
 
     fn has_started(&self, row: &DeviceRow<'_>) -> bool {
-        row.trial.is_some() || row.known.seen.is_some_and(|seen| seen.offer_of(&self.release).is_some())
+        row.attempt.is_some() || row.known.seen.is_some_and(|seen| seen.offer_of(&self.release).is_some())
     }
 
     fn inactive_at(&self, known: &Known<'_>) -> Option<Timestamp> {
@@ -400,33 +403,33 @@ impl Rules {
         group
     }
 
-    fn site_hour<'a>(&self, known: &Known<'a>, trial: &Trial) -> Option<(&'a str, u64)> {
+    fn site_hour<'a>(&self, known: &Known<'a>, attempt: &Attempt) -> Option<(&'a str, u64)> {
         let site = known.resolved_attribute(self.gate()?.site.as_deref()?)?;
-        Some((site, trial.reported_at?.since(Timestamp::from_millis(0)).as_millis() / 3_600_000))
+        Some((site, attempt.reported_at?.since(Timestamp::from_millis(0)).as_millis() / 3_600_000))
     }
 
     /// When an attempt in the current stage without an outcome times out.
-    fn overdue_at(&self, trial: &Trial) -> Option<Timestamp> {
-        let deadline = if trial.is_downloading { self.download_deadline } else { self.deadline }?;
-        self.running_since(trial).map(|at| end_of(at, deadline))
+    fn overdue_at(&self, attempt: &Attempt) -> Option<Timestamp> {
+        let deadline = if attempt.is_downloading { self.download_deadline } else { self.deadline }?;
+        self.running_since(attempt).map(|at| end_of(at, deadline))
     }
 
     /// Until when an attempt without an outcome is presumed to succeed. Devices that stay silent must not dilute failures forever.
-    fn in_progress_until(&self, trial: &Trial) -> Option<Timestamp> {
+    fn in_progress_until(&self, attempt: &Attempt) -> Option<Timestamp> {
         let gate = self.gate().filter(|gate| gate.sequential_test.is_some() || !gate.isolate.is_empty())?;
         let without_deadline = if gate.bake == Span::ZERO { IN_PROGRESS_MAX } else { gate.bake.min(IN_PROGRESS_MAX) };
-        self.running_since(trial).map(|at| end_of(at, gate.deadline.unwrap_or(without_deadline)))
+        self.running_since(attempt).map(|at| end_of(at, gate.deadline.unwrap_or(without_deadline)))
     }
 
     /// The last progress report of an attempt in the current stage that has no outcome.
-    fn running_since(&self, trial: &Trial) -> Option<Timestamp> {
-        trial.reported_at.filter(|_| trial.attempted(self.index) && trial.ending_in(self.index).is_none())
+    fn running_since(&self, attempt: &Attempt) -> Option<Timestamp> {
+        attempt.reported_at.filter(|_| attempt.attempted(self.index) && attempt.ending_in(self.index).is_none())
     }
 
     /// Whether the last acknowledgement covers the device's latest outcome, or its timeout at `overdue_at`.
-    fn is_acknowledged(&self, trial: &Trial, overdue_at: Option<Timestamp>) -> bool {
+    fn is_acknowledged(&self, attempt: &Attempt, overdue_at: Option<Timestamp>) -> bool {
         let Some((acknowledged_at, baseline)) = self.acknowledged else { return false };
-        overdue_at.map_or_else(|| trial.ending_since(Some(baseline)).is_none(), |at| at <= acknowledged_at)
+        overdue_at.map_or_else(|| attempt.ending_since(Some(baseline)).is_none(), |at| at <= acknowledged_at)
     }
 
     /// True if the exposure of the stage, once it has reached its end, admits the device.

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Catalog, Exposure, Held, Release, RolloutState, withdrawal};
 
-use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
+use super::entry::{CountedAttempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
 use super::{Rules, Summary};
 use crate::adaptive::control::{Arms, Counted, Overdue};
 use crate::adaptive::{Membership, Regularity, Scope, Standing, WeakProof};
-use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
-use crate::health::totals::add_outcomes;
 use crate::held_mark::{LOST_PROVEN, slice_of};
 use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
 use crate::{proven, silence};
+use tidegate_fleet::Ending;
+use tidegate_fleet::totals::add_outcomes;
 
 pub(super) fn of(
     catalog: &Catalog,
@@ -309,7 +309,7 @@ impl Sums<'_> {
         silence.counted(tolerated(self.rules), false)
     }
 
-    fn attempt(&mut self, attempt: Attempt, devices: u64) {
+    fn attempt(&mut self, attempt: CountedAttempt, devices: u64) {
         self.each_value(attempt.group, |tally| {
             tally.add(attempt.ending, devices);
             tally.acknowledged += devices * u64::from(attempt.is_acknowledged_failure());
@@ -347,7 +347,7 @@ impl Sums<'_> {
             add_outcomes(counts.with_strikes.get_or_insert_default(), standing.ending_with_strikes(), devices);
         });
         let (is_overdue, is_new_failure) = (standing == Standing::Silent, !matches!(standing, Standing::Acknowledged { .. }));
-        self.attempt(Attempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
+        self.attempt(CountedAttempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
         if ending.is_none() && standing != Standing::Missing {
             self.in_progress(group, devices);
         }

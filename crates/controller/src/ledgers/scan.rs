@@ -9,10 +9,11 @@ use std::sync::Arc;
 use tidegate_model::{CohortId, DeviceKey, Release, ReleaseId};
 
 use super::tracked::{Cursor, Tracked};
-use crate::fleet::{Fleet, LOOKUP_COST_ROWS};
-use crate::health::trial::Trial;
-use crate::join::join;
+use crate::fleet::Fleet;
 use crate::ledger::Change;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::join::join;
+use tidegate_fleet::known::LOOKUP_COST_ROWS;
 
 /// The rows that may still be read. A lookup counts as [`LOOKUP_COST_ROWS`].
 pub(super) struct Budget(pub(super) u64);
@@ -60,28 +61,28 @@ fn reads_attempts_first(id: &ReleaseId, tracked: &Tracked, fleet: &Fleet<'_>) ->
 
 /// Whether attempts are left to read, and looking up their devices is cheaper than scanning all devices.
 fn has_few_attempts_left(id: &ReleaseId, tracked: &Tracked, fleet: &Fleet<'_>) -> bool {
-    let attempts = fleet.health.trials(id).map_or(0, |trials| trials.rows.attempts);
-    tracked.attempts != Cursor::End && attempts * LOOKUP_COST_ROWS <= fleet.health.usage(&fleet.product.id).devices
+    let attempts = fleet.fleet_state.attempts_at(id).map_or(0, |attempts| attempts.rows.attempts);
+    tracked.attempts != Cursor::End && attempts * LOOKUP_COST_ROWS <= fleet.fleet_state.usage(&fleet.product.id).devices
 }
 
 fn scan_attempts(release: &Release, tracked: &mut Tracked, fleet: &Fleet<'_>, budget: &mut Budget) -> u64 {
-    let (health, id, mut rows) = (fleet.health, &release.id, 0);
-    let mut add = |tracked: &mut Tracked, attempts: &mut dyn Iterator<Item = (DeviceKey, Option<Arc<Trial>>)>| {
-        for attempt in attempts {
+    let (fleet_state, id, mut rows) = (fleet.fleet_state, &release.id, 0);
+    let mut add = |tracked: &mut Tracked, attempts: &mut dyn Iterator<Item = (DeviceKey, Option<Arc<Attempt>>)>| {
+        for row in attempts {
             if budget.0 == 0 {
-                return Cursor::At(attempt.0);
+                return Cursor::At(row.0);
             }
-            rows += add_attempt(release, tracked, attempt, fleet, budget);
+            rows += add_attempt(release, tracked, row, fleet, budget);
         }
         Cursor::End
     };
     if let Some(first) = (&tracked.failures).max(&tracked.devices).next_key().cloned() {
-        let mut failed = health.failed_devices(id, first).map(|key| (key.clone(), health.trial(id, key)));
+        let mut failed = fleet_state.failed_devices(id, first).map(|key| (key.clone(), fleet_state.attempt(id, key)));
         tracked.failures = add(tracked, &mut failed);
     }
     if tracked.failures == Cursor::End && has_few_attempts_left(id, tracked, fleet) {
         let first = (&tracked.attempts).max(&tracked.devices).next_key().cloned();
-        tracked.attempts = add(tracked, &mut health.attempts_from(id, first).map(|(key, trial)| (key, Some(trial))));
+        tracked.attempts = add(tracked, &mut fleet_state.attempts_from(id, first).map(|(key, attempt)| (key, Some(attempt))));
     }
     rows
 }
@@ -101,21 +102,21 @@ fn scan_devices(group: Vec<(&Release, &mut Tracked)>, first: DeviceKey, fleet: &
         }
         let cohort = fleet.cohort_of(&device.known());
         for (release, tracked, attempts) in cohort.and_then(|cohort| by_cohort.get_mut(cohort)).into_iter().flatten() {
-            while let Some(attempt) = attempts.next_if(|(key, _)| *key < device.key) {
-                rows += add_attempt(release, tracked, attempt, fleet, budget);
+            while let Some(row) = attempts.next_if(|(key, _)| *key < device.key) {
+                rows += add_attempt(release, tracked, row, fleet, budget);
             }
-            let trial = attempts.next_if(|(key, _)| *key == device.key).and_then(|(_, trial)| trial);
-            budget.spend(u64::from(trial.is_some()));
-            if !tracked.covers(&device.key, trial.as_deref()) {
-                tracked.apply(fleet, release, &device, cohort, trial.as_deref(), Change::Add);
+            let attempt = attempts.next_if(|(key, _)| *key == device.key).and_then(|(_, attempt)| attempt);
+            budget.spend(u64::from(attempt.is_some()));
+            if !tracked.covers(&device.key, attempt.as_deref()) {
+                tracked.apply(fleet, release, &device, cohort, attempt.as_deref(), Change::Add);
             }
         }
         budget.spend(1);
         rows += 1;
     }
     for (release, tracked, attempts) in by_cohort.into_values().flatten() {
-        for attempt in attempts.take_while(|(key, _)| end.has_passed(key)) {
-            rows += add_attempt(release, tracked, attempt, fleet, budget);
+        for row in attempts.take_while(|(key, _)| end.has_passed(key)) {
+            rows += add_attempt(release, tracked, row, fleet, budget);
         }
         tracked.devices = end.clone();
     }
@@ -127,12 +128,12 @@ fn participants<'a>(
     release: &'a Release,
     fleet: &Fleet<'a>,
     first: DeviceKey,
-) -> impl Iterator<Item = (DeviceKey, Option<Arc<Trial>>)> {
+) -> impl Iterator<Item = (DeviceKey, Option<Arc<Attempt>>)> {
     let (roster, attempts) =
-        (release.rollout.admitted.range(first.clone()..), fleet.health.attempts_from(&release.id, Some(first)));
-    join(attempts, roster, |(key, _), admitted| key.cmp(admitted)).filter_map(|(attempt, admitted)| {
-        let (key, trial) = attempt.unzip();
-        Some((key.or_else(|| admitted.cloned())?, trial))
+        (release.rollout.admitted.range(first.clone()..), fleet.fleet_state.attempts_from(&release.id, Some(first)));
+    join(attempts, roster, |(key, _), admitted| key.cmp(admitted)).filter_map(|(row, admitted)| {
+        let (key, attempt) = row.unzip();
+        Some((key.or_else(|| admitted.cloned())?, attempt))
     })
 }
 
@@ -140,15 +141,15 @@ fn participants<'a>(
 fn add_attempt(
     release: &Release,
     tracked: &mut Tracked,
-    (key, trial): (DeviceKey, Option<Arc<Trial>>),
+    (key, attempt): (DeviceKey, Option<Arc<Attempt>>),
     fleet: &Fleet<'_>,
     budget: &mut Budget,
 ) -> u64 {
-    if tracked.covers(&key, trial.as_deref()) {
+    if tracked.covers(&key, attempt.as_deref()) {
         return 0;
     }
     let device = fleet.find(&key);
-    tracked.apply(fleet, release, &device, fleet.cohort_of(&device.known()), trial.as_deref(), Change::Add);
+    tracked.apply(fleet, release, &device, fleet.cohort_of(&device.known()), attempt.as_deref(), Change::Add);
     budget.spend(LOOKUP_COST_ROWS);
     1
 }

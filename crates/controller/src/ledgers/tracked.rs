@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{CohortId, DeviceKey, Release, Timestamp};
 
-use crate::fleet::{Fleet, Loaded};
-use crate::health::index::min_key;
-use crate::health::trial::Trial;
+use crate::fleet::Fleet;
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::index::min_key;
+use tidegate_fleet::known::Loaded;
 
 /// How far a scan in key order has come.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,10 +71,10 @@ impl Tracked {
         self.ledger.is_valid_at(now) && !(self.is_complete() && self.ledger.needs_candidates())
     }
 
-    pub(super) fn covers(&self, key: &DeviceKey, trial: Option<&Trial>) -> bool {
+    pub(super) fn covers(&self, key: &DeviceKey, attempt: Option<&Attempt>) -> bool {
         let is_read =
-            |trial: &Trial| self.attempts.has_passed(key) || !trial.failures.is_empty() && self.failures.has_passed(key);
-        self.devices.has_passed(key) || trial.is_some_and(is_read)
+            |attempt: &Attempt| self.attempts.has_passed(key) || !attempt.failures.is_empty() && self.failures.has_passed(key);
+        self.devices.has_passed(key) || attempt.is_some_and(is_read)
     }
 
     /// Adds or removes a device, with its cohort and its attempt.
@@ -83,7 +84,7 @@ impl Tracked {
         release: &Release,
         device: &Loaded<'_>,
         cohort: Option<&CohortId>,
-        trial: Option<&Trial>,
+        attempt: Option<&Attempt>,
         change: Change,
     ) {
         let known = device.known();
@@ -92,23 +93,23 @@ impl Tracked {
             known,
             is_in_cohort: cohort == Some(&release.cohort),
             targeting: fleet.classify(&self.ledger.rules().targets, &known),
-            trial,
+            attempt,
             is_on_roster: release.rollout.admitted.contains(known.key)
-                || self.ledger.rules().has_dropped_roster && trial.is_some(),
+                || self.ledger.rules().has_dropped_roster && attempt.is_some(),
             is_dismissed: release.rollout.dismissed.contains(known.key),
             has_bundle: self.ledger.rules().has_passed && runs().is_some_and(|runs| runs.body.bundle == release.bundle),
         };
         self.ledger.apply(&row, change);
-        if !row.is_in_cohort && (row.trial.is_some() || row.is_on_roster) {
+        if !row.is_in_cohort && (row.attempt.is_some() || row.is_on_roster) {
             match change {
                 Change::Add => self.outsiders.insert(known.key.clone()),
                 Change::Remove => self.outsiders.remove(known.key),
             };
         }
-        let is_exposed = known.seen.filter(|_| row.is_in_cohort || trial.is_some()).is_some_and(|seen| {
+        let is_exposed = known.seen.filter(|_| row.is_in_cohort || attempt.is_some()).is_some_and(|seen| {
             seen.runs.as_ref() == Some(&release.id) || (seen.is_offer_open && seen.offered.as_ref() == Some(&release.id))
         });
-        for (count, is_counted) in [(&mut self.exposed, is_exposed), (&mut self.attempted, trial.is_some())] {
+        for (count, is_counted) in [(&mut self.exposed, is_exposed), (&mut self.attempted, attempt.is_some())] {
             match change {
                 Change::Add => *count += u64::from(is_counted),
                 Change::Remove => *count -= u64::from(is_counted),

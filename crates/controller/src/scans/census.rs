@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_model::{CohortId, ProductId, ReleaseId};
 
 use super::{Cursor, Inputs, Scan};
-use crate::known_devices::DeviceFilter;
+use tidegate_fleet::known_devices::DeviceFilter;
 
 /// Devices that have checked in, by their cohort and their release. Either may be unknown.
 pub type Census = BTreeMap<(Option<CohortId>, Option<ReleaseId>), u64>;

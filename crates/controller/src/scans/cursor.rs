@@ -6,9 +6,9 @@ use tidegate_eligibility::Membership;
 use tidegate_model::{CohortId, DeviceKey, Product, ProductId};
 
 use super::Inputs;
-use crate::fleet::{Known, Loaded};
-use crate::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 use crate::limits::QUERY_STEP_ROWS;
+use tidegate_fleet::known::{Known, Loaded};
+use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 
 /// Visits devices by product and key.
 pub struct Cursor {
@@ -31,7 +31,7 @@ impl Cursor {
 
     pub(super) fn advance(
         &mut self,
-        Inputs { catalog, health, .. }: Inputs<'_>,
+        Inputs { catalog, fleet_state, .. }: Inputs<'_>,
         filter: &DeviceFilter,
         mut visit: impl FnMut(&Product, &Known<'_>, Option<&CohortId>),
     ) -> Option<u64> {
@@ -40,7 +40,7 @@ impl Cursor {
             let (id, last) = (self.products.pop_front()?, self.last.take());
             let Some(product) = catalog.products().get(&id).map(|stored| &stored.body) else { continue };
             let membership = Membership::of(catalog, product);
-            let devices = Loaded::search(catalog, health, &product.id, filter.terms(), last.clone());
+            let devices = Loaded::search(catalog, fleet_state, &product.id, filter.terms(), last.clone());
             for device in devices.skip_while(|device| Some(&device.key) == last.as_ref()) {
                 let known = device.known();
                 let cohort = membership.cohort_of(known.record, &known);

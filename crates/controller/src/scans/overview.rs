@@ -33,12 +33,12 @@ pub struct OverviewScan(Overview);
 impl Scan for OverviewScan {
     type Output = Overview;
 
-    fn step(&mut self, Inputs { catalog, health, now }: Inputs<'_>) -> Option<u64> {
-        self.0.products = catalog.products().keys().map(|id| (id.clone(), health.usage(id).devices)).collect();
+    fn step(&mut self, Inputs { catalog, fleet_state, now }: Inputs<'_>) -> Option<u64> {
+        self.0.products = catalog.products().keys().map(|id| (id.clone(), fleet_state.usage(id).devices)).collect();
         self.0.products.sort_by_key(|(_, devices)| Reverse(*devices));
         for (id, _) in catalog.releases().iter().filter(|(_, stored)| stored.body.rollout.state == RolloutState::Active) {
             let mut trouble = Trouble::default();
-            for counts in estimate_outcomes(catalog, health, id, now).unwrap_or_default() {
+            for counts in estimate_outcomes(catalog, fleet_state, id, now).unwrap_or_default() {
                 trouble.succeeded += counts.succeeded;
                 trouble.failed += counts.failed + counts.rolled_back;
                 trouble.silent += counts.silent;

@@ -9,15 +9,15 @@ use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Product, Release, Re
 
 use super::{Cursor, Inputs, Scan};
 use crate::contact::{installing_since, silence_limit};
-use crate::event::Ending;
-use crate::fleet::Known;
-use crate::health::facts::SERVER_ATTRIBUTES;
-use crate::health::{Health, Seen};
-use crate::known_devices::{DeviceFilter, to_known_device};
 use crate::limits::{
     OVERDUE_INTERVALS, ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS,
 };
 use crate::rollbacks::has_failed_since;
+use tidegate_fleet::Ending;
+use tidegate_fleet::facts::SERVER_ATTRIBUTES;
+use tidegate_fleet::known::Known;
+use tidegate_fleet::known_devices::{DeviceFilter, to_known_device};
+use tidegate_fleet::{FleetState, Seen};
 
 named_enum! {
     /// Where a device stands that has installed or attempted a release which is rolled back.
@@ -163,7 +163,7 @@ impl Scan for RollbackScan {
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
         let mut releases = self.subject.releases.iter().filter_map(|id| inputs.catalog.releases().get(id));
-        let is_stuck = releases.any(|it| crate::update_slots::is_stuck(inputs.catalog, inputs.health, &it.body, inputs.now));
+        let is_stuck = releases.any(|it| crate::update_slots::is_stuck(inputs.catalog, inputs.fleet_state, &it.body, inputs.now));
         self.cursor.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
             let is_active = known.seen.is_some_and(|seen| inputs.now <= seen.at.plus(product.active_window));
             let standing = is_active.then(|| self.subject.standing(inputs, product, known, cohort));
@@ -172,7 +172,7 @@ impl Scan for RollbackScan {
             let counted = self.counts.entry(state).or_default();
             counted.devices += 1;
             // A failed hawkBit action is repeated only under the product's `retry`.
-            let may_retry = || product.retry.is_some() || !inputs.health.uses_ddi(&product.id, known.key);
+            let may_retry = || product.retry.is_some() || !inputs.fleet_state.uses_ddi(&product.id, known.key);
             if matches!(state, Return::Failed | Return::NotStarted) && reason.is_offer() && may_retry() {
                 let within = known.seen.map(|seen| self.subject.time_for(ROLLBACK_RETRY_CHECKS, product, seen));
                 counted.retry_within = counted.retry_within.max(within.unwrap_or_default());
@@ -197,30 +197,32 @@ impl Subject {
         known: &Known<'_>,
         cohort: Option<&CohortId>,
     ) -> Option<(Return, Reason)> {
-        let (Inputs { health, now, .. }, seen) = (inputs, known.seen?);
+        let (Inputs { fleet_state, now, .. }, seen) = (inputs, known.seen?);
         let named = [seen.runs.as_ref().map(ReleaseId::as_str), known.attribute(UNHEALTHY_ATTRIBUTE)];
         let bad = named
             .into_iter()
             .flatten()
             .find_map(|id| self.releases.get(id))
-            .or_else(|| self.same_software(health, known, cohort));
+            .or_else(|| self.same_software(fleet_state, known, cohort));
         let is_since = |at: Timestamp| self.since.is_some_and(|since| at >= since);
-        let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
+        let attempts: Vec<_> = self.releases.iter().filter_map(|id| fleet_state.attempt(id, known.key)).collect();
         let was_sent_back =
             seen.runs.as_ref().is_some_and(|runs| self.targets.contains(runs) && seen.offer_of(runs).is_some_and(is_since));
         let was_sent_back =
             was_sent_back && seen.history.previous.as_ref().is_some_and(|previous| self.releases.contains(previous));
-        if bad.is_none() && trials.is_empty() && !was_sent_back {
+        if bad.is_none() && attempts.is_empty() && !was_sent_back {
             return None;
         }
         let is_target_unhealthy = known.attribute(UNHEALTHY_ATTRIBUTE).is_some_and(|id| self.targets.contains(id));
         let needs_target = bad.is_some() || seen.runs.as_ref().is_none_or(|runs| self.targets.contains(runs));
-        let limit = silence_limit(self.patience, seen, trials.iter().map(|it| &**it));
-        let attempt = match self.installing_since(health, known.key, seen) {
+        let limit = silence_limit(self.patience, seen, attempts.iter().map(|it| &**it));
+        let unfinished = match self.installing_since(fleet_state, known.key, seen) {
             // A device that has moved on to a fix no longer needs the target.
-            _ if needs_target && self.has_failed(health, known.key, now) => Some(Return::Failed),
+            _ if needs_target && self.has_failed(fleet_state, known.key, now) => Some(Return::Failed),
             // It reports that only once, also if the rollback starts again.
-            _ if bad.is_some() && seen.history.has_refused && !self.is_retrying(health, known.key, now) => Some(Return::Failed),
+            _ if bad.is_some() && seen.history.has_refused && !self.is_retrying(fleet_state, known.key, now) => {
+                Some(Return::Failed)
+            }
             Some(at) if now <= at.plus(limit) => Some(Return::Pending),
             Some(at) if bad.is_none() && self.still_checks(seen, at, limit, now) => Some(Return::Unfinished),
             Some(_) if bad.is_none() && self.awaits_first_check(seen, limit, now) => Some(Return::Pending),
@@ -229,16 +231,17 @@ impl Subject {
         };
         let Some(bad) = bad else {
             // Only its next check says whether a failure has left the release on it.
-            let mut outcomes = trials.iter().filter_map(|trial| trial.outcomes.last());
+            let mut outcomes = attempts.iter().filter_map(|attempt| attempt.outcomes.last());
             let is_unsure = outcomes.any(|last| {
                 last.ending == Ending::Failed && !last.is_download_error && now < last.ingested.at.plus(ROLLBACK_FOLLOW_UP)
             });
-            let state = attempt.unwrap_or(if is_unsure { Return::Pending } else { Return::Back });
+            let state = unfinished.unwrap_or(if is_unsure { Return::Pending } else { Return::Back });
             // It left another of the releases without this rollback's help, for example in an earlier one.
             // Or it runs a third version, and has only downloaded this one, or left it before the rollback.
             let has_left_since = seen.runs.as_ref().and_then(|runs| seen.offer_of(runs)).is_none_or(is_since);
-            let has_not_tried =
-                |id| health.trial(id, known.key).is_none_or(|it| !needs_target && (it.outcomes.is_empty() || !has_left_since));
+            let has_not_tried = |id| {
+                fleet_state.attempt(id, known.key).is_none_or(|it| !needs_target && (it.outcomes.is_empty() || !has_left_since))
+            };
             let is_unaffected = state == Return::Back && !was_sent_back && self.own.iter().all(has_not_tried);
             return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };
@@ -251,20 +254,22 @@ impl Subject {
             _ if seen.history.has_refused && self.is_signed && seen.queued_in().is_some() && !is_overdue(seen.at) => {
                 Return::Queued
             }
-            _ if let Some(state) = attempt => state,
+            _ if let Some(state) = unfinished => state,
             Reason::HoldWindow => Return::Window,
             _ if reason.is_offer() && reason != Reason::OfferOverride => {
-                let reports = self.targets.iter().filter_map(|target| health.trial(target, known.key)?.reported_at);
+                let reports = self.targets.iter().filter_map(|target| fleet_state.attempt(target, known.key)?.reported_at);
                 let began_at = reports.filter(|at| is_since(*at)).max();
                 let offered_at = seen.offered_at.filter(|at| is_since(*at));
                 // Clearing its failures has emptied its attempt, so it has begun before.
-                let was_cleared =
-                    self.targets.iter().any(|it| health.trial(it, known.key).is_some_and(|trial| trial.began_at.is_none()));
+                let was_cleared = self
+                    .targets
+                    .iter()
+                    .any(|it| fleet_state.attempt(it, known.key).is_some_and(|attempt| attempt.began_at.is_none()));
                 match began_at.or(offered_at) {
                     _ if seen.queued_in().is_some() && !is_overdue(seen.at) => Return::Queued,
                     Some(at) if is_overdue(at) && began_at.is_none() && !was_cleared => Return::NotStarted,
                     at if is_overdue(at.unwrap_or(seen.at).max(seen.at)) => Return::Offline,
-                    None if self.was_missing(health, bad, known) => Return::Offline,
+                    None if self.was_missing(fleet_state, bad, known) => Return::Offline,
                     Some(_) | None => Return::Pending,
                 }
             }
@@ -277,23 +282,23 @@ impl Subject {
 
     /// The withdrawn release that a device runs under another cohort's ID, because it has changed cohorts: it is now in the cohort of
     /// the withdrawn release, or it got its software there.
-    fn same_software(&self, health: &Health, known: &Known<'_>, cohort: Option<&CohortId>) -> Option<&ReleaseId> {
+    fn same_software(&self, fleet_state: &FleetState, known: &Known<'_>, cohort: Option<&CohortId>) -> Option<&ReleaseId> {
         let release = |id| self.snapshot.catalog().releases().get(id).map(|stored| &stored.body);
         let (runs, previous) = (release(known.seen?.runs.as_ref()?)?, known.seen?.history.previous.as_ref());
         let is_concerned = |bad: &Release| {
-            Some(&bad.cohort) == cohort || Some(&bad.id) == previous || health.trial(&bad.id, known.key).is_some()
+            Some(&bad.cohort) == cohort || Some(&bad.id) == previous || fleet_state.attempt(&bad.id, known.key).is_some()
         };
         let mut same = self.releases.iter().filter_map(release).filter(|it| it.bundle == runs.bundle && it.cohort != runs.cohort);
         same.find(|bad| is_concerned(bad)).map(|bad| &bad.id)
     }
 
     /// The device's last report, if it is installing one of the releases or targets. Its checks name the previous version meanwhile.
-    fn installing_since(&self, health: &Health, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
-        let installed_at = seen.runs.as_ref().and_then(|runs| health.trial(runs, device)?.reported_at);
+    fn installing_since(&self, fleet_state: &FleetState, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
+        let installed_at = seen.runs.as_ref().and_then(|runs| fleet_state.attempt(runs, device)?.reported_at);
         // It may install the target again although it runs that, as a repair.
         let others = self.releases.iter().filter(|id| seen.runs.as_ref() != Some(id));
-        let trials = others.chain(&self.targets).filter_map(|id| health.trial(id, device));
-        let reports = trials.filter_map(|trial| installing_since(&trial, || Some(seen.at), self.patience));
+        let attempts = others.chain(&self.targets).filter_map(|id| fleet_state.attempt(id, device));
+        let reports = attempts.filter_map(|attempt| installing_since(&attempt, || Some(seen.at), self.patience));
         let is_repair = |at| self.since.is_some_and(|since| at >= since);
         let is_open = |at: &Timestamp| installed_at < Some(*at) || installed_at == Some(*at) && is_repair(*at);
         reports.filter(is_open).max()
@@ -318,11 +323,11 @@ impl Subject {
     }
 
     /// Whether the gate had waited that long for its check after the soak. Other unchanged checks are not logged before a rollback.
-    fn was_missing(&self, health: &Health, bad: &ReleaseId, known: &Known<'_>) -> bool {
+    fn was_missing(&self, fleet_state: &FleetState, bad: &ReleaseId, known: &Known<'_>) -> bool {
         let catalog = self.snapshot.catalog();
         let is_missing = || {
             let (release, policy) = (&catalog.releases().get(bad)?.body, &catalog.policies().get(bad)?.body);
-            let soaked_at = health.trial(bad, known.key)?.healthy_since()?.plus(cadence::soak(release, policy)?);
+            let soaked_at = fleet_state.attempt(bad, known.key)?.healthy_since()?.plus(cadence::soak(release, policy)?);
             let awaited_from = soaked_at.max(release.rollout.stage_opened_at?);
             let last_at = known.seen?.checks?.last_at.max(known.seen?.at);
             Some(!release.rollout.was_completed && last_at < soaked_at && awaited_from.plus(self.patience) < self.since?)
@@ -341,18 +346,19 @@ impl Subject {
     }
 
     /// Whether its last attempt at a target has failed, and no retry is under way.
-    fn has_failed(&self, health: &Health, device: &DeviceKey, now: Timestamp) -> bool {
-        self.since.is_some_and(|since| self.targets.iter().any(|target| has_failed_since(health, target, device, since)))
-            && !self.is_retrying(health, device, now)
+    fn has_failed(&self, fleet_state: &FleetState, device: &DeviceKey, now: Timestamp) -> bool {
+        self.since.is_some_and(|since| self.targets.iter().any(|target| has_failed_since(fleet_state, target, device, since)))
+            && !self.is_retrying(fleet_state, device, now)
     }
 
-    fn is_retrying(&self, health: &Health, device: &DeviceKey, now: Timestamp) -> bool {
+    fn is_retrying(&self, fleet_state: &FleetState, device: &DeviceKey, now: Timestamp) -> bool {
         let open = self
             .targets
             .iter()
-            .filter_map(|target| health.trial(target, device))
+            .filter_map(|target| fleet_state.attempt(target, device))
             .filter(|it| it.is_downloading || it.is_installing());
-        open.filter_map(|trial| trial.reported_at).any(|at| Some(at) >= self.since && !self.is_overdue(at, self.patience, now))
+        open.filter_map(|attempt| attempt.reported_at)
+            .any(|at| Some(at) >= self.since && !self.is_overdue(at, self.patience, now))
     }
 
     /// Whether a target is held from the device because it has failed there, perhaps before the rollback began or was acknowledged.

@@ -6,9 +6,9 @@ use tidegate_model::{CohortId, DeviceKey, ProductId, ReleaseId, Timestamp, named
 
 use super::status::Exceptions;
 use super::{Cursor, DeviceStatus, Inputs, Scan};
-use crate::fleet::Known;
-use crate::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 use crate::limits::SEARCH_HITS_MAX;
+use tidegate_fleet::known::Known;
+use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 
 /// Conditions that a device must all match.
 #[derive(Clone, Debug, Default)]
@@ -103,8 +103,8 @@ impl Matcher {
                 return;
             }
             let has_failed = |release: &ReleaseId| {
-                inputs.health.failed_trials.contains_key(&(release.clone(), known.key.clone()))
-                    && inputs.health.trial(release, known.key).is_some_and(|trial| trial.healthy_since().is_none())
+                inputs.fleet_state.failed_attempts.contains_key(&(release.clone(), known.key.clone()))
+                    && inputs.fleet_state.attempt(release, known.key).is_some_and(|attempt| attempt.healthy_since().is_none())
             };
             if !query.failed_on.as_ref().is_none_or(has_failed) {
                 return;

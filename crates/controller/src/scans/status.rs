@@ -7,10 +7,10 @@ use tidegate_model::{
 };
 
 use super::Inputs;
-use crate::fleet::Known;
-use crate::health::Health;
-use crate::health::index::min_key;
 use crate::silence::silent_after;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::index::min_key;
+use tidegate_fleet::known::Known;
 
 named_enum! {
     /// The first of these that applies to a device.
@@ -39,10 +39,10 @@ pub(super) struct Exceptions {
 }
 
 impl Exceptions {
-    pub(super) fn of(Inputs { catalog, health, now }: Inputs<'_>, product: &ProductId) -> Self {
+    pub(super) fn of(Inputs { catalog, fleet_state, now }: Inputs<'_>, product: &ProductId) -> Self {
         let mut failures: BTreeMap<DeviceKey, (Timestamp, ReleaseId)> = BTreeMap::new();
-        for release in releases_with_failures(catalog, health, product) {
-            let own = health.failed_trials.range((release.clone(), min_key())..).take_while(|((of, _), _)| of == release);
+        for release in releases_with_failures(catalog, fleet_state, product) {
+            let own = fleet_state.failed_attempts.range((release.clone(), min_key())..).take_while(|((of, _), _)| of == release);
             for ((_, key), (_, at)) in own {
                 if failures.get(key).is_none_or(|(last, _)| last < at) {
                     failures.insert(key.clone(), (*at, release.clone()));
@@ -54,11 +54,16 @@ impl Exceptions {
         Self { product: product.clone(), failures, held: holds.filter(|hold| hold.is_in_force(now)).filter_map(key).collect() }
     }
 
-    pub(super) fn status(&self, Inputs { health, now, .. }: Inputs<'_>, product: &Product, known: &Known<'_>) -> DeviceStatus {
+    pub(super) fn status(
+        &self,
+        Inputs { fleet_state, now, .. }: Inputs<'_>,
+        product: &Product,
+        known: &Known<'_>,
+    ) -> DeviceStatus {
         let is_unresolved = |(at, release): &(Timestamp, ReleaseId)| {
             let runs = known.seen.and_then(|seen| seen.runs.as_ref());
             let successes = [Some(release), runs].into_iter().flatten();
-            successes.filter_map(|release| health.trial(release, known.key)?.healthy_since()).all(|since| since < *at)
+            successes.filter_map(|release| fleet_state.attempt(release, known.key)?.healthy_since()).all(|since| since < *at)
         };
         match known.seen {
             _ if known.record.is_some_and(|record| record.state() == DeviceState::Decommissioned) => DeviceStatus::Decommissioned,
@@ -77,20 +82,21 @@ impl Exceptions {
 
 /// The releases at which a device has failures that were not cleared.
 #[must_use]
-pub fn failed_releases(catalog: &Catalog, health: &Health, product: &ProductId, device: &DeviceKey) -> Vec<ReleaseId> {
-    let releases = releases_with_failures(catalog, health, product).cloned();
-    releases.filter(|release| health.failed_trials.contains_key(&(release.clone(), device.clone()))).collect()
+pub fn failed_releases(catalog: &Catalog, fleet_state: &FleetState, product: &ProductId, device: &DeviceKey) -> Vec<ReleaseId> {
+    let releases = releases_with_failures(catalog, fleet_state, product).cloned();
+    releases.filter(|release| fleet_state.failed_attempts.contains_key(&(release.clone(), device.clone()))).collect()
 }
 
 /// Seeks from one release to the next, without reading the devices between.
 fn releases_with_failures<'a>(
     catalog: &'a Catalog,
-    health: &'a Health,
+    fleet_state: &'a FleetState,
     product: &'a ProductId,
 ) -> impl Iterator<Item = &'a ReleaseId> {
-    let before =
-        |((release, _), _): &(&(ReleaseId, DeviceKey), _)| health.failed_trials.range(..(release.clone(), min_key())).next_back();
-    let releases = std::iter::successors(health.failed_trials.iter().next_back(), before).map(|((release, _), _)| release);
+    let before = |((release, _), _): &(&(ReleaseId, DeviceKey), _)| {
+        fleet_state.failed_attempts.range(..(release.clone(), min_key())).next_back()
+    };
+    let releases = std::iter::successors(fleet_state.failed_attempts.iter().next_back(), before).map(|((release, _), _)| release);
     releases.filter(move |release| catalog.releases().get(*release).is_some_and(|stored| stored.body.product == *product))
 }
 

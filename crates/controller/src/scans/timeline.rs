@@ -6,9 +6,9 @@ use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 
 use super::{Inputs, Scan};
 use crate::device_outcomes::{DeviceOutcomes, count_outcomes};
-use crate::fleet::Loaded;
-use crate::health::trial::Trial;
 use crate::limits::{MODEL_ATTRIBUTE, QUERY_STEP_ROWS, TIMELINE_MODELS_MAX, TIMELINE_POINTS_MAX};
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::known::Loaded;
 
 /// The attempts that are still stored.
 #[derive(Clone, Debug, Default)]
@@ -64,14 +64,14 @@ impl TimelineScan {
         Self { release, last: None, interval_ms: 250, timeline: Timeline::default() }
     }
 
-    fn add(&mut self, trial: &Trial, model: &str) {
-        if let Some(began_at) = trial.began_at.or(trial.outcomes.first().map(|outcome| outcome.ingested.at)) {
+    fn add(&mut self, attempt: &Attempt, model: &str) {
+        if let Some(began_at) = attempt.began_at.or(attempt.outcomes.first().map(|outcome| outcome.ingested.at)) {
             self.point(began_at).began += 1;
-            if let Some(first) = trial.first_in.map(|stage| self.timeline.stages.entry(stage).or_insert(began_at)) {
+            if let Some(first) = attempt.first_in.map(|stage| self.timeline.stages.entry(stage).or_insert(began_at)) {
                 *first = began_at.min(*first);
             }
         }
-        if let Some(outcome) = trial.outcomes.last() {
+        if let Some(outcome) = attempt.outcomes.last() {
             let failed = u64::from(outcome.ending.is_failure());
             *self.point(outcome.ingested.at) += Point { began: 0, succeeded: 1 - failed, failed };
             let models = &mut self.timeline.models;
@@ -96,15 +96,15 @@ impl TimelineScan {
 impl Scan for TimelineScan {
     type Output = Timeline;
 
-    fn step(&mut self, Inputs { catalog, health, now }: Inputs<'_>) -> Option<u64> {
+    fn step(&mut self, Inputs { catalog, fleet_state, now }: Inputs<'_>) -> Option<u64> {
         let (product, last) = (&catalog.releases().get(&self.release)?.body.product, self.last.take());
         if last.is_none() {
-            self.timeline.outcomes = count_outcomes(catalog, health, &self.release, None, now);
+            self.timeline.outcomes = count_outcomes(catalog, fleet_state, &self.release, None, now);
         }
-        let attempts = health.attempts_from(&self.release, last.clone()).skip_while(|(key, _)| Some(key) == last.as_ref());
-        for (rows, (key, trial)) in (1..).zip(attempts) {
-            let device = Loaded::find(catalog, health, product, &key);
-            self.add(&trial, device.known().resolved_attribute(MODEL_ATTRIBUTE).unwrap_or_default());
+        let attempts = fleet_state.attempts_from(&self.release, last.clone()).skip_while(|(key, _)| Some(key) == last.as_ref());
+        for (rows, (key, attempt)) in (1..).zip(attempts) {
+            let device = Loaded::find(catalog, fleet_state, product, &key);
+            self.add(&attempt, device.known().resolved_attribute(MODEL_ATTRIBUTE).unwrap_or_default());
             if rows == QUERY_STEP_ROWS {
                 self.last = Some(key);
                 return Some(rows as u64);

@@ -39,7 +39,8 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -
 fn stranded(inputs: &Statuses, release: &Release) -> Option<Condition> {
     let targets = Targets::under(&inputs.catalog, release, std::iter::empty());
     let is_stranded = |runs| Installed::of(&inputs.catalog, runs).is_some_and(|installed| targets.is_stranded_on(installed));
-    let running = inputs.health.as_ref()?.current_versions(&release.product).filter_map(|(runs, devices)| Some((devices, runs?)));
+    let running =
+        inputs.fleet_state.as_ref()?.current_versions(&release.product).filter_map(|(runs, devices)| Some((devices, runs?)));
     let (_, most) = running.filter(|(_, runs)| is_stranded(*runs)).max()?;
     Some(Cause::TargetsStranded.by(ObjectRef::Release(most.clone())))
 }

@@ -10,11 +10,11 @@ use tidegate_model::{
 };
 
 use super::cause::{Cause, Condition};
-use crate::fleet::Loaded;
 use crate::freeze::Freezes;
-use crate::health::Health;
 use crate::hold_origin::HoldOrigin;
 use crate::limits::STATUS_PINNED_DEVICES_MAX;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::known::Loaded;
 
 /// The restrictions that are in force.
 #[derive(Default)]
@@ -40,7 +40,7 @@ struct ProductRestrictions {
 }
 
 impl Restrictions {
-    pub(super) fn of(catalog: &Catalog, health: Option<&Health>, now: Timestamp) -> Self {
+    pub(super) fn of(catalog: &Catalog, fleet_state: Option<&FleetState>, now: Timestamp) -> Self {
         let mut index = Self::default();
         for hold in catalog.holds_without_automatic_backoffs().filter(|hold| hold.is_in_force(now)) {
             let condition = Condition { until: hold.until, ..cause_of(hold).by(ObjectRef::Hold(hold.id.clone())) };
@@ -48,7 +48,7 @@ impl Restrictions {
             let (cohort, bundle) = scope_of(catalog, hold);
             keep_longest(product.holds.entry(bundle).or_default(), (cohort, condition.cause), condition);
         }
-        index.add_overrides(catalog, health, now);
+        index.add_overrides(catalog, fleet_state, now);
         index.paused_origins = tidegate_machine::rollback::paused_origins(catalog);
         index.barriers = index.find_barriers(catalog);
         let freezes = Freezes::of(catalog, now);
@@ -57,15 +57,15 @@ impl Restrictions {
         index
     }
 
-    fn add_overrides(&mut self, catalog: &Catalog, health: Option<&Health>, now: Timestamp) {
+    fn add_overrides(&mut self, catalog: &Catalog, fleet_state: Option<&FleetState>, now: Timestamp) {
         let (mut memberships, mut lookups_left) = (BTreeMap::new(), STATUS_PINNED_DEVICES_MAX);
         for pin in catalog.overrides().values().map(|stored| &stored.body).filter(|pin| pin.is_in_force(now)) {
-            let cohorts = match (&pin.target, health, catalog.products().get(&pin.product)) {
-                (OverrideTarget::Devices(keys), Some(health), Some(product)) if keys.len() <= lookups_left => {
+            let cohorts = match (&pin.target, fleet_state, catalog.products().get(&pin.product)) {
+                (OverrideTarget::Devices(keys), Some(fleet_state), Some(product)) if keys.len() <= lookups_left => {
                     lookups_left -= keys.len();
                     let membership = memberships.entry(&pin.product).or_insert_with(|| Membership::of(catalog, &product.body));
                     BTreeSet::from_iter(keys.iter().map(|key| {
-                        let device = Loaded::find(catalog, health, &pin.product, key);
+                        let device = Loaded::find(catalog, fleet_state, &pin.product, key);
                         let known = device.known();
                         let is_known = known.record.is_some() || known.seen.is_some();
                         membership.cohort_of(known.record, &known).filter(|_| is_known).cloned()

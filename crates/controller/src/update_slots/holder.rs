@@ -5,10 +5,11 @@ use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp};
 
 use crate::contact::{Contact, silence_limit};
-use crate::event::Ending;
-use crate::health::trial::Trial;
-use crate::health::{Health, Seen};
-use crate::limits::{OVERDUE_INTERVALS, SIGHTING_LAG};
+use crate::limits::OVERDUE_INTERVALS;
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::limits::SIGHTING_LAG;
+use tidegate_fleet::{FleetState, Seen};
 
 /// The state of a device that has a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,15 +32,15 @@ impl Holder {
     /// The state of a device that got its slot at `granted_at`, under the limit of the release `latest`.
     pub(super) fn of(
         catalog: &Catalog,
-        health: &Health,
+        fleet_state: &FleetState,
         latest: &Release,
         key: &DeviceKey,
         granted_at: Timestamp,
         now: Timestamp,
     ) -> Self {
-        let Some(seen) = health.device(&latest.product, key) else { return Self::Finished };
-        let trial = |release| health.trial(release, key);
-        let installed = seen.runs.as_ref().and_then(trial);
+        let Some(seen) = fleet_state.device(&latest.product, key) else { return Self::Finished };
+        let attempt = |release| fleet_state.attempt(release, key);
+        let installed = seen.runs.as_ref().and_then(attempt);
         let (lease, patience) =
             (lease(catalog, latest, &seen), silence_limit(withdrawal::patience(catalog, latest), &seen, installed.as_deref()));
         // Otherwise the devices that a release has broken would keep its rollback or fix from the others. They get time to go first.
@@ -52,17 +53,17 @@ impl Holder {
             let is_earlier = |at: &Timestamp| !is_by_rollback && (is_reverted || since < Some(*at));
             Self::Down(stepped_in_at.filter(is_earlier).map(|at| at.plus(lease)))
         };
-        let attempts = seen.open_attempts.iter().map(|open| &open.release).chain(&seen.offered).filter_map(trial);
-        let is_current = |it: &Trial| it.reported_at >= installed.as_ref().and_then(|installed| installed.reported_at);
+        let attempts = seen.open_attempts.iter().map(|open| &open.release).chain(&seen.offered).filter_map(attempt);
+        let is_current = |it: &Attempt| it.reported_at >= installed.as_ref().and_then(|installed| installed.reported_at);
         let under_way = attempts.filter(|it| is_current(it) && (it.is_installing() || it.is_downloading && !it.is_deferred));
-        if let Some(reported_at) = under_way.filter_map(|trial| trial.reported_at).max() {
+        if let Some(reported_at) = under_way.filter_map(|attempt| attempt.reported_at).max() {
             let silent_at = reported_at.max(seen.at).plus(patience);
             // A device that asks for a slot again has given its attempt up.
             if seen.queued_in().is_none() || seen.checks.is_none_or(|checks| checks.last_at <= reported_at) {
                 return if now < silent_at { Self::Updating(silent_at) } else { down(Some(reported_at)) };
             }
         }
-        let last = seen.offered.as_ref().and_then(trial).and_then(|trial| trial.outcomes.last().copied());
+        let last = seen.offered.as_ref().and_then(attempt).and_then(|attempt| attempt.outcomes.last().copied());
         if seen.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some() {
             down(seen.offered_at)
         } else if seen.queued_in().is_some() {

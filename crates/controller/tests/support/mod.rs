@@ -6,8 +6,9 @@ mod store;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_controller::status::{Status, Statuses};
-use tidegate_controller::{Controller, Event, EventKind, Health, IngestResult, Progress, Sighting, explain};
+use tidegate_controller::{Controller, Progress, explain};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
+use tidegate_fleet::{Event, EventKind, FleetState, IngestResult, Sighting};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Code, Genesis, State, apply, sub_status};
 use tidegate_model::{
@@ -140,7 +141,7 @@ pub const ADVANCE: Verb = Verb::Advance { domain: None };
 #[derive(Clone)]
 pub struct Runner {
     pub state: State,
-    pub health: Health,
+    pub fleet_state: FleetState,
     pub store: Store,
     had_blocked: bool,
     passes: u64,
@@ -163,7 +164,7 @@ impl Runner {
         let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
         let mut runner = Self {
             state,
-            health: Health::new(),
+            fleet_state: FleetState::new(),
             store: Store::default(),
             had_blocked: false,
             passes: 0,
@@ -210,11 +211,11 @@ impl Runner {
             command,
         };
         let applied = apply(&mut self.state, self.index, &entry);
-        self.health.apply_changes(&applied.changes, self.now);
+        self.fleet_state.apply_changes(&applied.changes, self.now);
         self.audited.push(applied.audit.action.clone());
         if let Some((release, device)) = cleared.filter(|_| applied.result.is_ok()) {
             let bundle = self.release(release.as_str()).bundle.clone();
-            self.health.clear(&os(), &device, &bundle);
+            self.fleet_state.clear(&os(), &device, &bundle);
         }
         applied.result.map(|outcome| outcome.config_version).map_err(|rejection| {
             eprintln!("refused: {rejection}");
@@ -227,27 +228,28 @@ impl Runner {
         // Every test thus reads a mix of stored and unstored rows.
         self.passes += 1;
         if self.passes.is_multiple_of(3) {
-            self.store.flush(&mut self.health);
+            self.store.flush(&mut self.fleet_state);
         }
-        let (state, health, now) = (&self.state, &self.health, self.now);
+        let (state, fleet_state, now) = (&self.state, &self.fleet_state, self.now);
         let mut new = Controller::default();
         (new.is_log_full, new.outage) = (self.controller.is_log_full, self.controller.outage);
-        let commands = self.controller.due(state, health, now);
+        let commands = self.controller.due(state, fleet_state, now);
         // A new controller starts the leases of slots again, and does not know when a target stopped being blocked. Then only the
         // counts can be compared.
         let releases = Vec::from_iter(state.catalog().releases().keys().cloned());
-        let has_stranded = self.controller.counters(state, health, &releases, now).values().any(|counters| counters.blocked > 0);
+        let has_stranded =
+            self.controller.counters(state, fleet_state, &releases, now).values().any(|counters| counters.blocked > 0);
         self.had_blocked |= has_stranded || !state.catalog().holds().is_empty();
         // Nor does it have the results of queries.
         let has_query = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.prometheus.is_some());
         let has_own_times =
             |stage: &Stage| stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive()) || has_query(stage);
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
-        assert!(has_leases || commands == new.due(state, health, now), "{commands:?}");
-        self.sliced.check(&mut self.controller, &commands, has_leases, (state, health, now));
+        assert!(has_leases || commands == new.due(state, fleet_state, now), "{commands:?}");
+        self.sliced.check(&mut self.controller, &commands, has_leases, (state, fleet_state, now));
         for release in state.catalog().releases().keys() {
             let [running, new] =
-                [&mut self.controller, &mut new].map(|controller| controller.explain(state, health, release, now).unwrap());
+                [&mut self.controller, &mut new].map(|controller| controller.explain(state, fleet_state, release, now).unwrap());
             assert_eq!((running.counts, running.known), (new.counts, new.known));
             assert!(has_leases || running == new, "{running:?} != {new:?}");
         }
@@ -255,12 +257,12 @@ impl Runner {
     }
 
     /// Starts again without evidence, and returns what there was.
-    pub fn lose_evidence(&mut self) -> (Health, Store) {
-        (std::mem::take(&mut self.health), std::mem::take(&mut self.store))
+    pub fn lose_evidence(&mut self) -> (FleetState, Store) {
+        (std::mem::take(&mut self.fleet_state), std::mem::take(&mut self.store))
     }
 
     pub fn next_due(&mut self) -> Option<Timestamp> {
-        self.controller.next_due(&self.state, &self.health, self.now)
+        self.controller.next_due(&self.state, &self.fleet_state, self.now)
     }
 
     /// Runs the controller until it converges, and asserts that no command is rejected.
@@ -359,7 +361,7 @@ impl Runner {
                 offered: release.map(release_id),
                 timing: None,
             };
-            self.health.record_sighting(&sighting, self.now);
+            self.fleet_state.record_sighting(&sighting, self.now);
         }
         self.settle();
         self
@@ -367,14 +369,14 @@ impl Runner {
 
     /// Records that a known device was offered `r1`, without running the controller.
     pub fn offer(&mut self, device: usize) {
-        let known = self.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-        self.health.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, self.now);
+        let known = self.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        self.fleet_state.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, self.now);
     }
 
     /// An unchanged check of the device is logged.
     pub fn refresh(&mut self, device: usize) {
-        let known = self.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-        self.health.record_sighting(&known, self.now);
+        let known = self.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        self.fleet_state.record_sighting(&known, self.now);
     }
 
     /// Each device reports one event for a release.
@@ -404,7 +406,7 @@ impl Runner {
     }
 
     pub fn take_in(&mut self, event: &Event) -> IngestResult {
-        self.health.ingest(self.state.catalog(), event, self.now)
+        tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), event, self.now)
     }
 
     pub fn release(&self, id: &str) -> &Release {
@@ -433,12 +435,12 @@ impl Runner {
 
     /// Reads the status that the leader would report.
     pub fn with_status<T>(&mut self, id: &str, read: impl FnOnce(&Status<'_>) -> T) -> T {
-        let counters = self.controller.counters(&self.state, &self.health, &[release_id(id)], self.now);
+        let counters = self.controller.counters(&self.state, &self.fleet_state, &[release_id(id)], self.now);
         read(&Statuses::new(&self.state, self.now).of(self.release(id), counters.values().next()))
     }
 
     pub fn explain(&self, id: &str) -> Progress {
-        explain(&self.state, &self.health, &release_id(id), self.now).unwrap()
+        explain(&self.state, &self.fleet_state, &release_id(id), self.now).unwrap()
     }
 
     /// The cells of a release by state.

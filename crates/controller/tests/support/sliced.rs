@@ -1,6 +1,7 @@
 //! A controller that scans a few rows per call, checked against one that scans all.
 
-use tidegate_controller::{Controller, Health, Lookup, is_gate_failure};
+use tidegate_controller::{Controller, Lookup, is_gate_failure};
+use tidegate_fleet::FleetState;
 use tidegate_machine::State;
 use tidegate_model::{Command, ReleaseId, StepAction, Timestamp};
 
@@ -25,11 +26,11 @@ impl Sliced {
         complete: &mut Controller,
         expected: &[Command],
         has_leases: bool,
-        inputs: (&State, &Health, Timestamp),
+        inputs: (&State, &FleetState, Timestamp),
     ) {
-        let (state, health, now) = inputs;
+        let (state, fleet_state, now) = inputs;
         (self.controller.is_log_full, self.controller.outage) = (complete.is_log_full, complete.outage);
-        let commands = self.controller.due(state, health, now);
+        let commands = self.controller.due(state, fleet_state, now);
         let scanning: Vec<ReleaseId> = self.controller.scanning().cloned().collect();
         for command in &commands {
             let Command::ControllerStep(step) = command else { continue };
@@ -50,8 +51,8 @@ impl Sliced {
         }
         assert!(has_leases || commands == expected, "{commands:?} != {expected:?}");
         for release in state.catalog().releases().keys() {
-            let Lookup::Found(sliced) = self.controller.look_up(state, health, release, now).unwrap() else { continue };
-            let complete = complete.explain(state, health, release, now).unwrap();
+            let Lookup::Found(sliced) = self.controller.look_up(state, fleet_state, release, now).unwrap() else { continue };
+            let complete = complete.explain(state, fleet_state, release, now).unwrap();
             assert_eq!((sliced.counts, sliced.known), (complete.counts, complete.known));
             assert!(has_leases || *sliced == complete, "{sliced:?} != {complete:?}");
         }

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use tidegate_controller::Health;
-use tidegate_controller::health::rows::Trial;
-use tidegate_controller::health::tables::{IdHash, IndexKey, Register, Seen, Stored, StoredTables, TableId, UnstoredRow};
+use tidegate_fleet::FleetState;
+use tidegate_fleet::rows::Attempt;
+use tidegate_fleet::tables::{IdHash, IndexKey, Register, Seen, Stored, StoredTables, TableId, UnstoredRow};
 use tidegate_model::DeviceKey;
 
 #[derive(Clone, Default)]
 pub struct Store {
     ids: OrdMap<(TableId, IdHash), u16>,
     devices: OrdMap<(TableId, DeviceKey), Arc<Seen>>,
-    attempts: OrdMap<(TableId, DeviceKey), Arc<Trial>>,
+    attempts: OrdMap<(TableId, DeviceKey), Arc<Attempt>>,
     registers: OrdMap<(TableId, String), Register>,
     index: OrdMap<(TableId, IndexKey), ()>,
 }
@@ -27,28 +27,28 @@ fn put<K: Ord + Clone, V: Clone>(rows: &mut OrdMap<(TableId, K), V>, table: Tabl
 }
 
 impl Store {
-    /// Moves the rows of `health` here.
-    pub fn flush(&mut self, health: &mut Health) {
-        for row in health.unstored() {
+    /// Moves the rows of `fleet_state` here.
+    pub fn flush(&mut self, fleet_state: &mut FleetState) {
+        for row in fleet_state.unstored() {
             match row {
                 UnstoredRow::Id(table, id, day) => put(&mut self.ids, table, id, day),
                 UnstoredRow::Device(table, key, seen) => put(&mut self.devices, table, key, seen),
-                UnstoredRow::Attempt(table, key, trial) => put(&mut self.attempts, table, key, trial),
+                UnstoredRow::Attempt(table, key, attempt) => put(&mut self.attempts, table, key, attempt),
                 UnstoredRow::Register(table, key, register) => put(&mut self.registers, table, key, register),
                 UnstoredRow::Index(table, key, value) => put(&mut self.index, table, key, value),
             }
         }
-        health.set_stored(Arc::new(self.clone()));
+        fleet_state.set_stored(Arc::new(self.clone()));
     }
 
     /// The evidence that a restart finds after [`Self::flush`].
-    pub fn reopen(&self, health: &Health) -> Health {
-        Health::reopen(&health.counters(), Arc::new(self.clone())).unwrap()
+    pub fn reopen(&self, fleet_state: &FleetState) -> FleetState {
+        FleetState::reopen(&fleet_state.counters(), Arc::new(self.clone())).unwrap()
     }
 
-    /// Deletes what `health` calls garbage, and returns the number of ids, devices and attempts left. The next flush makes it visible.
-    pub fn compact(&mut self, health: &Health) -> usize {
-        let garbage = health.garbage();
+    /// Deletes what `fleet_state` calls garbage, and returns the number of ids, devices and attempts left. The next flush makes it visible.
+    pub fn compact(&mut self, fleet_state: &FleetState) -> usize {
+        let garbage = fleet_state.garbage();
         self.ids = self
             .ids
             .clone()
@@ -83,6 +83,6 @@ macro_rules! stored_tables {
 
 stored_tables!(ids, IdHash, u16);
 stored_tables!(devices, DeviceKey, Arc<Seen>);
-stored_tables!(attempts, DeviceKey, Arc<Trial>);
+stored_tables!(attempts, DeviceKey, Arc<Attempt>);
 stored_tables!(registers, String, Register);
 stored_tables!(index, IndexKey, ());

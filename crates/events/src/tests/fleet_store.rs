@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use tidegate_consensus::Frozen as _;
-use tidegate_controller::{Attribution, Event, EventKind};
+use tidegate_fleet::{Attribution, Event, EventKind};
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Salt};
 use tidegate_platform::Platform;
 use tidegate_store::{IncomingStore, Manifest};
@@ -24,7 +24,7 @@ fn stores(directory: &Path) -> FleetStores {
 }
 
 fn state() -> LogState {
-    let mut state = LogState { health: evidence(90), log_time: at(5), next_index: 8, ..LogState::default() };
+    let mut state = LogState { fleet_state: evidence(90), log_time: at(5), next_index: 8, ..LogState::default() };
     state.erasures.add("os", ["gone"], at(1));
     state
 }
@@ -72,7 +72,7 @@ async fn a_store_of_the_first_format_is_read() {
     let snapshot = frozen("event-state-v3.bin", || vec![reference(8)]).remove(0);
     let files = frozen("fleet-store-v1.bin", || files_of(&written(&stores(old.path()))));
     let loaded = load(new.path(), snapshot, Some(files)).unwrap();
-    assert_eq!((loaded.next_index, loaded.health.counters()), (8, state().health.counters()));
+    assert_eq!((loaded.next_index, loaded.fleet_state.counters()), (8, state().fleet_state.counters()));
     assert_eq!(records_of(loaded), records_of(state()));
 }
 
@@ -107,7 +107,7 @@ async fn a_copy_of_the_files_restores_the_state_without_its_index() {
     let current = copy_of(&running(old.path(), state())).unwrap();
     for records in [frozen("event-state-v4.bin", || current.clone()), current] {
         let restored = restore(new.path(), &records).unwrap();
-        assert_eq!((restored.next_index, restored.health.counters()), (0, state().health.counters()));
+        assert_eq!((restored.next_index, restored.fleet_state.counters()), (0, state().fleet_state.counters()));
         assert_eq!(records_of(restored), records_of(state()));
         let as_rows = codec::decode_snapshot(&mut records.into_iter().map(Ok), CLUSTER, &mut |_| {});
         assert!(as_rows.is_err(), "a reader of rows must not take it for an empty state");
@@ -120,7 +120,7 @@ async fn a_table_of_several_chunks_is_copied_whole() {
     let mut state = state();
     // Scattered keys, which do not compress.
     let devices = (0..24_000_u64).map(|number| number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    devices.for_each(|device| _ = state.health.record(&event("os", device, device), None, at(0)));
+    devices.for_each(|device| _ = state.fleet_state.record(&event("os", device, device), None, at(0)));
     let records = copy_of(&running(old.path(), state.clone())).unwrap();
     assert!(records.iter().map(Vec::len).sum::<usize>() > 1 << 20);
     assert!(records_of(restore(new.path(), &records).unwrap()) == records_of(state));
@@ -200,10 +200,10 @@ async fn the_event_ids_of_a_small_fleet_are_written_at_an_eighth_of_the_buffer_a
     let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
     for ids in [1_024, 2_048] {
         while !store.is_flush_due(&state) {
-            let id = state.health.arrivals();
-            state.health.record(&event("os", 0, id), None, at(0));
+            let id = state.fleet_state.arrivals();
+            state.fleet_state.record(&event("os", 0, id), None, at(0));
         }
-        assert_eq!(state.health.ids_remembered(), ids);
+        assert_eq!(state.fleet_state.ids_remembered(), ids);
         store.postpone(&state, &io::ErrorKind::StorageFull.into());
     }
 }
@@ -235,15 +235,16 @@ async fn no_result_depends_on_when_rows_are_encoded_sealed_or_written() {
         for step in 0..3_000 {
             let draw = |what: &str, bound| u64::from(Salt([seed; 16]).position(&format!("{what} {step}")).group(bound));
             let (event, now) = (event("os", draw("device", 200), draw("id", 4_000)), at(step));
-            let both = [&mut stored.health, &mut plain.health];
+            let both = [&mut stored.fleet_state, &mut plain.fleet_state];
             match draw("action", 1_000) {
                 0..4 => seal(&store, &mut stored),
                 4..8 => write_sealed(&store, &mut stored),
-                8 => _ = both.map(|health| health.remove_product(&event.product)),
+                8 => _ = both.map(|fleet_state| fleet_state.remove_product(&event.product)),
                 9..25 => snapshots.push((step, stored.clone(), plain.clone())),
                 25..100 => _ = both.map(|it| it.remove_devices(&event.product, std::slice::from_ref(&event.device), None, now)),
                 _ => {
-                    let [stored, plain] = both.map(|health| (health.record(&event, Some(&about), now), health.digest()));
+                    let [stored, plain] =
+                        both.map(|fleet_state| (fleet_state.record(&event, Some(&about), now), fleet_state.digest()));
                     assert_eq!(stored, plain, "seed {seed}, step {step}");
                 }
             }
@@ -263,10 +264,10 @@ async fn the_encoded_rows_of_an_erased_product_are_not_written() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
     for product in ["kept", "erased"] {
-        (0..400).for_each(|device| _ = state.health.record(&event(product, device, device), None, at(0)));
+        (0..400).for_each(|device| _ = state.fleet_state.record(&event(product, device, device), None, at(0)));
         store.write_path.encode_if_due(&mut state);
-        assert_eq!(state.health.unstored_bytes() == 0, product == "erased");
-        state.health.remove_product(&ProductId::new("erased").unwrap());
+        assert_eq!(state.fleet_state.unstored_bytes() == 0, product == "erased");
+        state.fleet_state.remove_product(&ProductId::new("erased").unwrap());
         seal(&store, &mut state);
         write_sealed(&store, &mut state);
     }
@@ -279,7 +280,7 @@ async fn the_encoded_rows_of_an_erased_product_are_not_written() {
 async fn the_row_cache_grows_with_the_devices_and_not_with_the_releases() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
-    state.health.record(&event("os", 0, 0), None, at(0));
+    state.fleet_state.record(&event("os", 0, 0), None, at(0));
     seal(&store, &mut state);
     write_sealed(&store, &mut state);
     for release in 1..=20 {
@@ -287,7 +288,7 @@ async fn the_row_cache_grows_with_the_devices_and_not_with_the_releases() {
         let about = Attribution { release: ReleaseId::new(&format!("r{release}")).unwrap(), cohort, bundle, stage: Some(0) };
         for device in 0..10 {
             let event = Event { kind: EventKind::Succeeded, ..event("os", device, 10 * release + device) };
-            state.health.record(&event, Some(&about), at(0));
+            state.fleet_state.record(&event, Some(&about), at(0));
         }
     }
     assert_eq!(state.stored.unwrap().files.as_ref().unwrap().cached_rows(), 10);

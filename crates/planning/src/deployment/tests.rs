@@ -6,10 +6,10 @@ mod going_back;
 mod refusals;
 mod warnings;
 
-use tidegate_controller::KnownDevice;
 use tidegate_controller::status::Statuses;
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Targeting, Targets};
+use tidegate_fleet::KnownDevice;
 use tidegate_machine::Impact;
 use tidegate_machine::built_in::{self, DEFAULT_BAKE};
 use tidegate_model::{

@@ -1015,7 +1015,7 @@ pub struct FleetStoreState {
     pub next_index: u64,
     #[prost(int64, tag = "5")]
     pub log_time_ms: i64,
-    /// As in crates/controller/src/health/counters.rs.
+    /// As in crates/fleet/src/counters.rs.
     #[prost(bytes = "bytes", tag = "6")]
     pub counters: ::prost::bytes::Bytes,
     #[prost(message, repeated, tag = "7")]

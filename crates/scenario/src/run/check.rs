@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, Query, apply_update_slots, request_from_json};
-use tidegate_controller::{CheckTiming, ReportedRelease, Sighting};
 use tidegate_eligibility::{Decision, Entry, InstallMode, Reason, Request, Urgency, decide, decide_traced};
+use tidegate_fleet::{CheckTiming, ReportedRelease, Sighting};
 use tidegate_model::{CohortId, DeviceKey, ProductId, Span, Timestamp, update_slots};
 
 use crate::report::Mismatch;

@@ -1,6 +1,6 @@
 //! Install events, refused as a whole if one is malformed.
 
-use tidegate_controller::{Event, EventKind};
+use tidegate_fleet::{Event, EventKind};
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp, limits as bounds};
 
 use super::verify::verify_write;

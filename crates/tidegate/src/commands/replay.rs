@@ -5,7 +5,7 @@ use std::path::Path;
 
 use tidegate_client::admin::v1::{EventFilter, KnownDevice, RecordedEvent};
 use tidegate_client::{Client, Consistency, DeviceFilter};
-use tidegate_controller::{Event, Sighting};
+use tidegate_fleet::{Event, Sighting};
 use tidegate_model::{DeviceKey, Object, Policy, ProductId, Release, ReleaseId, Timestamp};
 use tidegate_simulator::{Replay, Stop};
 

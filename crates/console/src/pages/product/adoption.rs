@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use tidegate_controller::VersionChange;
+use tidegate_fleet::VersionChange;
 use tidegate_model::{Product, Span, Timestamp, version_of};
 
 use crate::context::Context;
@@ -16,17 +16,17 @@ const HOUR_MS: i64 = 3_600_000;
 
 /// The newest versions that devices have run in the period, summed over cohorts and boards.
 pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
-    let (health, catalog, now) = (&cx.view.health, &cx.view.catalog, cx.view.now);
+    let (fleet_state, catalog, now) = (&cx.view.fleet_state, &cx.view.catalog, cx.view.now);
     let since = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(PERIOD.as_millis()));
-    let past = health.past_versions(&product.id, since);
+    let past = fleet_state.past_versions(&product.id, since);
     let peaks = past.chunk_by(|a, b| a.runs == b.runs).filter(|hours| hours[0].at() > since).filter_map(|hours| {
         let release = &catalog.releases().get(hours[0].runs.as_ref()?)?.body;
-        let installed = health.outcomes(&release.id).values().map(|outcomes| outcomes.succeeded).sum();
+        let installed = fleet_state.outcomes(&release.id).values().map(|outcomes| outcomes.succeeded).sum();
         let (at, devices) = hidden_peak(hours, installed, release.rollout.activated_at, now)?;
         Some((at.max(since), Some(&release.id), devices))
     });
     let hourly = past.iter().map(|change| (change.at().clamp(since, now), change.runs.as_ref(), change.devices));
-    let current = health.current_versions(&product.id).map(|(runs, devices)| (now, runs, devices));
+    let current = fleet_state.current_versions(&product.id).map(|(runs, devices)| (now, runs, devices));
     let mut changes = Vec::from_iter(peaks.chain(hourly).chain(current));
     changes.sort_by_key(|(at, ..)| *at);
     let (mut counts, mut versions) = (BTreeMap::new(), BTreeMap::<_, (_, BTreeMap<_, u64>)>::new());
@@ -41,7 +41,7 @@ pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
     let mut versions = Vec::from_iter(versions.into_iter().filter(|(_, (_, sums))| sums.values().any(|sum| *sum > 0)));
     versions.sort_by_key(|(_, (created, _))| Reverse(*created));
     // A peak is an estimate, in which a device that has moved between copies of a release counts twice.
-    let known: u64 = health.current_versions(&product.id).map(|(_, devices)| devices).sum();
+    let known: u64 = fleet_state.current_versions(&product.id).map(|(_, devices)| devices).sum();
     let bounded = |(at, sum): (Timestamp, u64)| (at, if now.since(at) < RECENT { sum.min(known) } else { sum });
     let series = versions.into_iter().take(VERSION_TONES.len());
     let series = series.map(|(name, (_, sums))| (name.to_owned(), Vec::from_iter(sums.into_iter().map(bounded))));

@@ -14,7 +14,7 @@ use crate::widgets::{Badge, Button, Cell, Table, Tone};
 
 pub fn stages(cx: &Context<'_>, release: &Release, policy: &Policy, progress: Option<&RolloutProgress>) -> Table {
     let mut table = Table::new("Stages", &["Stage", "State", "Devices", "Gate"], "");
-    let (rollout, totals) = (&release.rollout, cx.view.health.outcomes(&release.id));
+    let (rollout, totals) = (&release.rollout, cx.view.fleet_state.outcomes(&release.id));
     let current = pacing::current_exposure(release, policy);
     for (index, stage) in (0..).zip(&policy.stages) {
         let order = u32::cmp(&index, &rollout.stage_index);

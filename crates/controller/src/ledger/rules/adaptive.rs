@@ -4,14 +4,14 @@ use tidegate_model::{DeviceFacts as _, pacing};
 
 use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Proof, Scope, Standing, Timing};
-use crate::bucket::end_of;
 use crate::contact::Contact;
-use crate::event::Ending;
-use crate::health::trial::Trial;
 use crate::ledger::candidates::Details;
 use crate::ledger::entry::{Entry, Group, Labels, Period, Slices, State, Traits};
 use crate::ledger::leases::Slot;
 use crate::limits::MODEL_ATTRIBUTE;
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::bucket::end_of;
 
 impl Rules {
     pub(super) fn standing_entries(
@@ -23,7 +23,7 @@ impl Rules {
         emit: &mut impl FnMut(Entry, Period),
     ) {
         // A ledger follows devices of other cohorts only if they have reported or have a slot.
-        if !row.is_in_cohort && row.trial.is_none() && !self.keeps_slot(row) {
+        if !row.is_in_cohort && row.attempt.is_none() && !self.keeps_slot(row) {
             return;
         }
         let is_member = self.is_member(row);
@@ -31,22 +31,22 @@ impl Rules {
             emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);
         }
         let has_moved_on = self.has_moved_on(row);
-        if (is_member || row.trial.is_some()) && !has_moved_on {
+        if (is_member || row.attempt.is_some()) && !has_moved_on {
             self.crash_entries(timing, row, labels, emit);
         }
-        let timeline = timing.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
+        let timeline = timing.timeline(row.attempt, self.offer(row), Contact::of(row.known.seen, &self.release));
         if is_member
             && matches!(timeline, [Some((_, Standing::Waiting)), ..] | [_, Some((_, Standing::Proven(Proof::Check))), ..])
         {
             self.idle_entries(row, labels, emit);
-        } else if !is_member && row.trial.is_none() {
+        } else if !is_member && row.attempt.is_none() {
             self.ahead_entries(row, labels, emit);
         }
         let slot = self.slot(row);
         if slot == Some(Slot::Dismissed) && !row.is_blocked() {
             self.dismissal_entries(row, labels, emit);
         }
-        let began_in = row.trial.and_then(|trial| trial.first_in).unwrap_or(self.index);
+        let began_in = row.attempt.and_then(|attempt| attempt.first_in).unwrap_or(self.index);
         let is_admitted = is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning));
         let scope = if !is_admitted && !self.keeps_slot(row) || self.has_left_early(timing, row) {
             Scope::Outside
@@ -57,8 +57,8 @@ impl Rules {
         } else {
             Scope::Current
         };
-        let judged = row.trial.filter(|_| !has_moved_on);
-        let late = judged.and_then(|trial| timing.late_crashes(trial));
+        let judged = row.attempt.filter(|_| !has_moved_on);
+        let late = judged.and_then(|attempt| timing.late_crashes(attempt));
         let late_strike = late.filter(|late| late.is_strike);
         let by_crashes = late_strike.map(|_| Standing::Crashed { is_once: false }).or_else(|| timing.after_crashes(judged?));
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
@@ -66,7 +66,7 @@ impl Rules {
         }
         let overdue_after = row.known.seen.and_then(Contact::overdue_after).or(timing.usual_overdue_after());
         let overdue_after = overdue_after.filter(|_| self.control.is_some() && scope != Scope::Outside);
-        if let Some((since, overdue_after)) = row.trial.and_then(Trial::healthy_since).zip(overdue_after) {
+        if let Some((since, overdue_after)) = row.attempt.and_then(Attempt::healthy_since).zip(overdue_after) {
             emit(Entry::JustUpdated, Period::until(Some(timing.loss_shows_at(since, overdue_after))));
         }
         let slices = self.slices_of(row, labels);
@@ -75,7 +75,7 @@ impl Rules {
             if is_inside || slot.is_some() { self.traits_of(row, labels) } else { Traits::default() };
         let excused_by = (late.is_some() || by_crashes.is_some()).then(|| self.excuse(timing, row, labels)).flatten();
         let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed();
-        match (judged.filter(|_| is_watched).and_then(Trial::healthy_since), late) {
+        match (judged.filter(|_| is_watched).and_then(Attempt::healthy_since), late) {
             (Some(_), Some(late)) => emit(Entry::LateCrash { excused_by }, Period::until(Some(late.until))),
             (Some(since), None) => emit(Entry::Young, Period::until(Some(end_of(since, timing.crash_window())))),
             (None, _) => {}
@@ -95,7 +95,7 @@ impl Rules {
             }
             let without_crashes = if is_presumed { without_crashes.presumed() } else { without_crashes };
             let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
-            let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
+            let site_hour = row.attempt.filter(|_| may_fail).and_then(|attempt| self.site_hour(&row.known, attempt));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             if is_own && self.baked_at.is_some_and(|at| self.offer(row).at > Some(at)) {
                 emit(Entry::FromWaitlist(without_crashes), Period { from, until });
@@ -128,16 +128,16 @@ impl Rules {
 
     /// Whether it went on to a later release within its soak, and without trouble. It then proves nothing, and another takes its slot.
     fn has_left_early(&self, timing: &Timing, row: &DeviceRow<'_>) -> bool {
-        let Some((seen, trial)) = row.known.seen.zip(row.trial).filter(|_| !self.was_completed && !self.is_withdrawn) else {
+        let Some((seen, attempt)) = row.known.seen.zip(row.attempt).filter(|_| !self.was_completed && !self.is_withdrawn) else {
             return false;
         };
         seen.runs.as_ref().is_some_and(|runs| self.later.contains(runs))
             && seen.history.previous.as_ref() == Some(&self.release)
-            && trial.crashes.is_empty()
+            && attempt.crashes.is_empty()
             && seen
                 .history
                 .updated_at
-                .zip(trial.healthy_since())
+                .zip(attempt.healthy_since())
                 .is_some_and(|(left_at, since)| left_at < since.plus(timing.soak))
     }
 
@@ -169,7 +169,7 @@ impl Rules {
         {
             return None;
         }
-        let is_waiting = self.timing?.needs_offer(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
+        let is_waiting = self.timing?.needs_offer(row.attempt, self.offer(row), Contact::of(row.known.seen, &self.release));
         match (row.is_on_roster, is_waiting) {
             (true, true) => Some(Slot::Leased),
             (true, false) => None,

@@ -4,16 +4,15 @@ use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
 use super::{DeviceRow, Rules, is_in_service};
 use crate::adaptive::{Habit, Standing, Timing};
-use crate::bucket::{end_of, round_up};
 use crate::contact::absent_at;
-use crate::health::index::Name;
-use crate::health::trial::Trial;
-use crate::health::{Seen, Skip};
 use crate::ledger::entry::{EarlierCrash, Entry, Label, Labels, Period, Presence, Traits};
-use crate::limits::{
-    CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, PREVIOUS_RELEASE, SILENCE_BUCKETS, SILENT_AFTER_MAX,
-};
+use crate::limits::{CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, PREVIOUS_RELEASE, SILENCE_BUCKETS};
 use crate::metrics::Contribution;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::bucket::{end_of, round_up};
+use tidegate_fleet::index::Name;
+use tidegate_fleet::limits::SILENT_AFTER_MAX;
+use tidegate_fleet::{Seen, Skip};
 
 /// Stands for all software that has neither a release nor a slice by version. No id can equal it.
 const UNKNOWN_RELEASE: &str = "(unknown)";
@@ -26,13 +25,13 @@ impl Rules {
         let learned = self.learned().filter(|_| self.gate().is_some_and(|gate| gate.site.is_none()));
         let Some((learned, seen)) = learned.zip(row.known.seen) else { return traits };
         let was_offered = seen.offered.as_ref() == Some(&self.release);
-        let stays = |trial: &Trial| match self.has_gone_on(seen) {
+        let stays = |attempt: &Attempt| match self.has_gone_on(seen) {
             // Without these, only the lost devices would remain in a slice.
-            true => trial.healthy_since().is_some() || trial.outcomes.is_empty(),
+            true => attempt.healthy_since().is_some() || attempt.outcomes.is_empty(),
             // Its report is often logged before its offer, and must not free its slot in the slice.
             false => row.is_on_roster && !self.has_dropped_roster,
         };
-        if !was_offered && !row.trial.is_none_or(stays) && !self.is_withdrawn {
+        if !was_offered && !row.attempt.is_none_or(stays) && !self.is_withdrawn {
             return traits;
         }
         let (previous, others) = traits.split_at_mut(1);
@@ -58,13 +57,13 @@ impl Rules {
     /// so there one that skipped an offer, or whose failure was acknowledged, is compared with what it did then.
     pub(super) fn against_own_past(&self, row: &DeviceRow<'_>, standing: Standing) -> Standing {
         let Some(seen) = row.known.seen else { return standing };
-        let has_begun = row.trial.is_some_and(|trial| trial.reported_at.is_some() || !trial.outcomes.is_empty());
+        let has_begun = row.attempt.is_some_and(|attempt| attempt.reported_at.is_some() || !attempt.outcomes.is_empty());
         let precedes_offer = || {
-            row.trial.and_then(|trial| trial.outcomes.first()).map(|first| first.ingested.at) >= seen.offered_at
+            row.attempt.and_then(|attempt| attempt.outcomes.first()).map(|first| first.ingested.at) >= seen.offered_at
                 && seen.was_offered_other_than(self.previous(row))
         };
         let is_acknowledged =
-            row.trial.zip(self.acknowledged).is_some_and(|(trial, (at, baseline))| trial.had_failed(at, baseline));
+            row.attempt.zip(self.acknowledged).is_some_and(|(attempt, (at, baseline))| attempt.had_failed(at, baseline));
         let (skipped, repeated) = if is_acknowledged {
             (Some(Skip::Failed), Standing::Acknowledged { has_rolled_back: false })
         } else if seen.offered.as_ref() == Some(&self.release) {
@@ -93,7 +92,7 @@ impl Rules {
         }
         let is_sampled = samples.contains(row.known.key, salt);
         // A waitlist logs the return of each device, and those that are still away say nothing about the others.
-        if row.trial.is_none() && if self.has_passed { self.is_present(row) } else { is_sampled } {
+        if row.attempt.is_none() && if self.has_passed { self.is_present(row) } else { is_sampled } {
             let measuring = self.measuring.filter(|_| usual.is_none() && seen.checks.is_some());
             let connected_at =
                 |since| if self.has_passed { seen.at } else { seen.history.updated_at.map_or(since, |at| at.min(since)) };
@@ -111,7 +110,7 @@ impl Rules {
         let after = |since, intervals| absent_at(since, usual, intervals, log_interval);
         let [overdue_at, gone_at] = [CONTROL_OVERDUE_INTERVALS, CONTROL_GONE_INTERVALS].map(|it| Some(after(checks.last_at, it)));
         // A device whose proof is so recent that it cannot be overdue yet must not outvote those that are.
-        let proven_at = row.trial.filter(|_| is_updated).and_then(Trial::healthy_since).zip(self.timing);
+        let proven_at = row.attempt.filter(|_| is_updated).and_then(Attempt::healthy_since).zip(self.timing);
         let new_until = proven_at.map(|(since, timing)| after(since.plus(timing.soak), CONTROL_OVERDUE_INTERVALS));
         let (runs, is_compared) = (labels.intern(runs.as_str()), !is_updated || self.keeps_slot(row));
         for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
@@ -151,13 +150,13 @@ impl Rules {
 
     /// Until when the device's last crash on the release is recent.
     pub(super) fn crashing_until(timing: &Timing, row: &DeviceRow<'_>) -> Option<Timestamp> {
-        row.trial?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
+        row.attempt?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
     }
 
     /// The device's previous release, if its last crash on that one may explain crashes on this one.
     pub(super) fn excuse(&self, timing: &Timing, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {
         let seen = row.known.seen.filter(|seen| seen.runs.as_ref() == Some(&self.release))?;
-        timing.excuses(&seen.history, row.trial?).then_some(())?;
+        timing.excuses(&seen.history, row.attempt?).then_some(())?;
         Some(labels.intern(self.previous(row)?.as_str()))
     }
 
@@ -179,13 +178,13 @@ impl Rules {
             let had_crashed = history.crashed_before.is_some_and(|before| before <= window);
             let crash =
                 (had_crashed && seen.runs.as_ref() == Some(&self.release)).then(|| crash(labels, history.crashed_twice_before));
-            let is_once = row.trial.is_some_and(|trial| trial.crashes.len() == 1);
+            let is_once = row.attempt.is_some_and(|attempt| attempt.crashes.len() == 1);
             for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
                 for (period, is_crashing) in Period::ALWAYS.split(crashing_until) {
                     emit(Entry::Updated { slice, crash: crash.flatten(), is_crashing, is_once: is_crashing && is_once }, period);
                 }
             }
-        } else if row.trial.is_none_or(|trial| trial.outcomes.is_empty()) {
+        } else if row.attempt.is_none_or(|attempt| attempt.outcomes.is_empty()) {
             let bucket = Span::from_millis(SILENT_AFTER_MAX.as_millis() / SILENCE_BUCKETS);
             let while_seen = Period::until(Some(round_up(seen.at.plus(SILENT_AFTER_MAX.max(self.period())), bucket)));
             let gap = history.last_crash_at.zip(history.earlier_crash_at).map(|(last, earlier)| last.since(earlier));
@@ -219,6 +218,6 @@ impl Rules {
     fn previous<'a>(&self, row: &DeviceRow<'a>) -> Option<&'a ReleaseId> {
         let seen = row.known.seen?;
         let known = if seen.runs.as_ref() == Some(&self.release) { &seen.history.previous } else { &seen.runs };
-        row.trial.map_or(known, |trial| &trial.before).as_ref()
+        row.attempt.map_or(known, |attempt| &attempt.before).as_ref()
     }
 }

@@ -1,0 +1,135 @@
+//! Finds the devices that have a rare attribute value or tag, such as a serial number.
+//!
+//! Common values are not indexed: that would take a row for each attribute of each device, and a scan soon finds a page of them. The
+//! index is local to a node. It has every device with a value that is not common, and may have others.
+
+use imbl::OrdMap;
+use tidegate_model::{DeviceKey, ProductId};
+
+use crate::FleetState;
+use crate::digest::hash;
+use crate::facts::SeenFacts;
+use crate::layered::{Layered, TableId};
+use crate::limits::{INDEX_COMMON_DEVICES, INDEX_NAMES_MAX, INDEX_VALUES_MAX};
+
+/// The hash of a name and a value, and a device that has them.
+pub type IndexKey = (u64, DeviceKey);
+
+/// An attribute with its value, or a tag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Term {
+    name: u64,
+    value: u64,
+}
+
+impl Term {
+    /// An attribute with this value.
+    pub fn attribute(name: &str, value: &str) -> Self {
+        Self { name: hash(&name), value: hash(&(name, value)) }
+    }
+
+    /// This tag.
+    pub fn tag(tag: &str) -> Self {
+        Self { name: 0, value: hash(&tag) }
+    }
+
+    fn all(facts: Option<&SeenFacts>) -> Vec<Self> {
+        let Some(facts) = facts else { return Vec::new() };
+        facts.attributes().map(|(name, value)| Self::attribute(name, value)).chain(facts.tags().map(Self::tag)).collect()
+    }
+}
+
+/// How many devices of a product have each value, by name. A count stops for good at [`INDEX_COMMON_DEVICES`].
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Frequencies(pub(crate) OrdMap<u64, OrdMap<u64, u32>>);
+
+impl Frequencies {
+    fn get(&self, term: Term) -> Option<u32> {
+        self.0.get(&term.name)?.get(&term.value).copied()
+    }
+
+    fn is_common(&self, term: Term) -> bool {
+        self.get(term) == Some(INDEX_COMMON_DEVICES)
+    }
+
+    /// Counts a device, and returns whether it must be indexed. A value without a counter always is.
+    fn add(&mut self, term: Term) -> bool {
+        let has_room = || self.0.get(&term.name).map_or(self.0.len() < INDEX_NAMES_MAX, |values| values.len() < INDEX_VALUES_MAX);
+        match self.get(term) {
+            Some(INDEX_COMMON_DEVICES) => return false,
+            None if !has_room() => {}
+            count => drop(self.0.entry(term.name).or_default().insert(term.value, count.unwrap_or_default() + 1)),
+        }
+        true
+    }
+
+    fn remove(&mut self, term: Term) {
+        match self.get(term) {
+            None | Some(INDEX_COMMON_DEVICES) => {}
+            Some(1) => drop(self.0.entry(term.name).or_default().remove(&term.value)),
+            Some(count) => drop(self.0.entry(term.name).or_default().insert(term.value, count - 1)),
+        }
+    }
+
+    /// Updates the index for a device whose facts have changed from `old` to `new`.
+    pub(crate) fn update(
+        &mut self,
+        index: &mut Layered<IndexKey, ()>,
+        (table, key): (TableId, &DeviceKey),
+        old: Option<&SeenFacts>,
+        new: Option<&SeenFacts>,
+    ) {
+        if old == new {
+            return;
+        }
+        let (old, new) = (Term::all(old), Term::all(new));
+        for term in old.iter().filter(|term| !new.contains(term)) {
+            self.remove(*term);
+            // A common value has rows from when it was rare.
+            index.put(table, (term.value, key.clone()), None);
+        }
+        for term in new.iter().filter(|term| !old.contains(term)) {
+            if self.add(*term) {
+                index.put(table, (term.value, key.clone()), Some(()));
+            }
+        }
+    }
+}
+
+/// The hash of an attribute's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Name(u64);
+
+impl Name {
+    /// Hashes a name.
+    pub fn of(name: &str) -> Self {
+        Self(hash(&name))
+    }
+}
+
+impl FleetState {
+    /// The attributes that a product's devices report, each with the number of its values.
+    pub fn attribute_names(&self, product: &ProductId) -> impl Iterator<Item = (Name, usize)> {
+        let names = self.products.get(product).into_iter().flat_map(|product| &product.frequencies.0);
+        names.filter(|(name, _)| **name != Term::tag("").name).map(|(name, values)| (Name(*name), values.len()))
+    }
+
+    /// The devices from `first` on that may have reported the rarest of `terms`, in key order. `None` if all of them are common.
+    pub fn devices_with<'a>(
+        &'a self,
+        product: &ProductId,
+        terms: impl Iterator<Item = Term>,
+        first: Option<DeviceKey>,
+    ) -> Option<impl Iterator<Item = DeviceKey> + 'a> {
+        let product = self.products.get(product)?;
+        let frequencies = &product.frequencies;
+        let term = terms.filter(|term| !frequencies.is_common(*term)).min_by_key(|term| frequencies.get(*term))?;
+        let rows = self.tables.index.range(product.table, Some((term.value, first.unwrap_or_else(min_key))));
+        Some(rows.map_while(move |((value, key), ())| (value == term.value).then_some(key)))
+    }
+}
+
+/// The smallest valid key.
+pub fn min_key() -> DeviceKey {
+    DeviceKey::new(" ").expect("a space is printable")
+}

@@ -1,0 +1,33 @@
+//! Offers that are logged after the first report on their release. Sightings are queued and events are not, so that is common for a
+//! device that starts at once. Only the check names the release that the device updates from, if the cluster did not know it.
+
+use std::sync::Arc;
+
+use crate::attempt::Attempt;
+use crate::event::Sighting;
+use crate::limits::OFFER_CLOCK_SKEW;
+use crate::{FleetState, Seen};
+
+impl FleetState {
+    /// The attempt that began after this check got its offer, if the check names another previous release than the attempt has.
+    pub(crate) fn attempt_to_correct(&self, seen: &Seen, sighting: &Sighting) -> Option<Arc<Attempt>> {
+        let (checked_at, runs) = (sighting.timing?.at, sighting.runs.as_ref()?);
+        let offered = sighting.offered.as_ref().filter(|it| *it != runs && Some(*it) != seen.offered.as_ref())?;
+        let follows_check = |at: tidegate_model::Timestamp| checked_at < at.plus(OFFER_CLOCK_SKEW);
+        // Most devices have reported nothing since, which saves the lookup.
+        follows_check(seen.at).then_some(())?;
+        let attempt = self.attempt(offered, &sighting.device)?;
+        (attempt.before.as_ref() != Some(runs) && attempt.began_at.is_some_and(follows_check)).then_some(attempt)
+    }
+
+    /// Gives the attempt and the device the previous release that they would have if the check had been logged first.
+    pub(crate) fn record_late_offer(&mut self, sighting: &Sighting, old: &Attempt, seen: &mut Seen) {
+        let Some(release) = &sighting.offered else { return };
+        if seen.runs == sighting.offered {
+            seen.history.previous.clone_from(&sighting.runs);
+            seen.history.updated_at = seen.history.updated_at.or(old.lifetime().map(|(installed_at, _)| installed_at));
+        }
+        let new = Attempt { before: sighting.runs.clone(), ..old.clone() };
+        self.put_attempt((release, &sighting.device), Some(old), Some(new), Some(seen));
+    }
+}

@@ -37,7 +37,28 @@ pub fn is_only_for(catalog: &Catalog, release: &Release, names: &BTreeSet<String
     of_release(catalog, release).is_some_and(|own| own.is_subset(names))
 }
 
+/// Whether devices outside the environment `name` may have the release: it is for others too, or was until they got a cohort of their own.
+#[must_use]
+pub fn is_shared(catalog: &Catalog, release: &Release, name: &str) -> bool {
+    let Some(mut others) = admitted(catalog, release, &policy_of(catalog, &release.id)) else { return true };
+    let created = catalog.releases().get(&release.id).map(|stored| stored.created);
+    let earlier = catalog.cohorts().values().filter(|it| it.body.product == release.product && Some(it.created) < created);
+    let earlier = earlier.filter(|it| it.body.id != *board::without_board(catalog, &release.product, &release.cohort));
+    earlier.filter_map(|it| of_cohort(&it.body)).chain([name]).for_each(|own| _ = others.remove(own));
+    !others.is_empty()
+}
+
 fn with_policy(catalog: &Catalog, release: &Release, policy: &Policy) -> Option<BTreeSet<String>> {
+    let mut names = admitted(catalog, release, policy)?;
+    // Their devices have left the release's cohort.
+    let others = with_cohorts(catalog, &release.product)
+        .filter(|(_, it)| it.id != *board::without_board(catalog, &it.product, &release.cohort));
+    others.for_each(|(name, _)| _ = names.remove(name));
+    Some(names)
+}
+
+/// The environments that its cohort or its stages name.
+fn admitted(catalog: &Catalog, release: &Release, policy: &Policy) -> Option<BTreeSet<String>> {
     let (product, rollout) = (&release.product, &release.rollout);
     let cohort = catalog.cohorts().get(&(product.clone(), board::without_board(catalog, product, &release.cohort).clone()));
     if let Some(name) = cohort.and_then(|cohort| of_cohort(&cohort.body)) {
@@ -54,8 +75,6 @@ fn with_policy(catalog: &Catalog, release: &Release, policy: &Policy) -> Option<
     for stage in policy.stages.iter().take(count).filter(|stage| !admits_nobody(stage)) {
         names.extend(stage.selector.attributes.get(environment::ATTRIBUTE)?.iter().cloned());
     }
-    // Their devices have left the release's cohort.
-    with_cohorts(catalog, product).for_each(|(name, _)| _ = names.remove(name));
     Some(names)
 }
 

@@ -15,7 +15,12 @@ impl Selection {
         if self.version.is_none() {
             let newest = self.find(catalog, board, Some(RolloutState::Paused))?.releases;
             let mut others = Vec::from_iter(self.in_scope(catalog, board, &newest));
-            let times = BTreeSet::from_iter(named.iter().filter_map(|it| paused_at(it)));
+            let mut times = BTreeSet::from_iter(named.iter().filter_map(|it| paused_at(it)));
+            // A pause has left a release alone that its gate had stopped before.
+            let failed_at = named.iter().filter(|it| it.rollout.gate_failed).filter_map(|it| it.rollout.paused_at).max();
+            times.extend(
+                others.iter().filter_map(|it| paused_at(it)).max().filter(|at| failed_at.is_some_and(|failed| failed < *at)),
+            );
             others.retain(|it| !named.contains(it) && paused_at(it).is_some_and(|at| times.contains(&at)));
             named.extend(others);
         }

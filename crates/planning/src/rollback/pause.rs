@@ -39,8 +39,11 @@ impl Pause<'_> {
 
     /// The releases that it stops beyond its environment, the rollbacks that it interrupts, and those that it leaves in effect or possible.
     pub fn notices(&self, catalog: &Catalog, scope: &Selection) -> Vec<String> {
-        let names = BTreeSet::from_iter(scope.environment.clone());
-        let shared = self.releases.iter().filter(|it| !names.is_empty() && !environments::is_only_for(catalog, it, &names));
+        let is_shared = |release: &Release, name: &str| {
+            let own = copies(catalog, &release.id).into_iter().filter_map(|id| Some(&catalog.releases().get(&id)?.body));
+            own.chain([release]).any(|it| environments::is_shared(catalog, it, name))
+        };
+        let shared = self.releases.iter().filter(|it| scope.environment.as_ref().is_some_and(|name| is_shared(it, name)));
         let shared = shared.map(|it| format!("warning: {} is for other environments too, and is paused for all of them", it.id));
         let (returning, interrupted): (Vec<_>, Vec<_>) =
             self.releases.iter().filter_map(|it| Some((&cohorts::returning_to(catalog, it)?.id, &it.id))).unzip();

@@ -1,7 +1,5 @@
 //! Keeps a rollback within the environment or cohort that the operator has named.
 
-use std::collections::BTreeSet;
-
 use tidegate_machine::environments;
 use tidegate_model::{Catalog, Invalid, Release, board, environment};
 
@@ -43,7 +41,7 @@ impl Selection {
         let own = board::without_board(catalog, &self.product, &release.cohort);
         match (&self.environment, &self.cohort) {
             _ if super::is_follower(catalog, release) && super::boards::is_copy(release) => true,
-            (Some(name), _) => environments::is_only_for(catalog, release, &BTreeSet::from([name.clone()])),
+            (Some(name), _) => !environments::is_shared(catalog, release, name),
             (None, Some(cohort)) => {
                 own == board::without_board(catalog, &self.product, cohort)
                     || environment::parent(catalog, &self.product, own).is_none()

@@ -232,6 +232,27 @@ fn a_resume_leaves_what_an_earlier_pause_has_stopped() {
 }
 
 #[test]
+fn a_resume_continues_what_was_paused_after_a_newer_version_had_failed() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    ["2.0.0", "3.0.0"].into_iter().for_each(|version| _ = cluster.deploy(new(version)));
+    cluster.steer("web-3.0.0", failure());
+    cluster.run_at(transition("web-2.0.0", Verb::Pause), NOW.plus(Span::from_secs(1))).unwrap();
+    assert_eq!(ids(&selection(None, None).to_resume(cluster.catalog(), None).unwrap()), ["web-3.0.0", "web-2.0.0"]);
+}
+
+#[test]
+fn a_release_stays_shared_with_an_environment_that_got_its_own_cohort_later() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let selector = crate::staging::parse_selector(&["env=test,env=prod".to_owned()]).unwrap();
+    cluster.deploy(NewRelease { selector, ..new("2.0.0") });
+    assert_eq!(cluster.deploy(to("3.0.0", "test")).release.as_str(), "web-test-3.0.0");
+    let prod = selection(Some("prod"), None);
+    assert!(prod.resolve_rollback(cluster.catalog(), None).unwrap_err().rule.contains("web-2.0.0 is for other environments"));
+    assert!(prod.to_pause(cluster.catalog(), None).unwrap().notices(cluster.catalog(), &prod)[0].contains("for all of them"));
+    assert!(selection(Some("test"), None).resolve_rollback(cluster.catalog(), None).is_ok());
+}
+
+#[test]
 fn a_resume_finds_the_own_pause_of_a_following_cohort() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.apply(BETA);

@@ -46,6 +46,12 @@ pub(crate) fn delete_hold(id: HoldId) -> Command {
     Command::Delete(Delete { object: ObjectRef::Hold(id), expected_version: None })
 }
 
+/// A command that deletes the first of these holds. The rest is due in the next round.
+pub(crate) fn delete_holds(ids: &BTreeSet<HoldId>) -> Option<Command> {
+    let deletions = ids.iter().take(tidegate_machine::limits::BATCH_MAX).cloned().map(delete_hold);
+    (!ids.is_empty()).then(|| Command::Batch(deletions.collect()))
+}
+
 fn hold_bytes(hold: &HoldSpec) -> usize {
     let device = if let HoldScope::Device(key) = &hold.scope { Some(key.as_str()) } else { None };
     let optional = [device, hold.release.as_ref().map(|id| id.as_str()), hold.bundle.as_ref().map(|id| id.as_str())];

@@ -215,6 +215,29 @@ fn g_83_what_a_device_rolled_back_is_not_offered_until_an_operator_clears_it() {
 }
 
 #[test]
+fn the_holds_on_a_bundle_last_only_while_a_release_can_offer_it() {
+    let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
+    let holds = |runner: &Runner| runner.state.catalog().holds().len();
+    runner.reported(1..601, "r1", RolledBackLocally).act("r1", Verb::Pause);
+    assert_eq!(holds(&runner), 600);
+    runner.act_because(
+        "r1",
+        Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: false },
+        "test",
+    );
+    assert_eq!(holds(&runner), 0);
+    runner.reported(601..602, "r1", RolledBackLocally);
+    assert_eq!(holds(&runner), 0);
+    let again = ReleaseSpec {
+        id: crate::support::release_id("again"),
+        cohort: crate::support::cohort_id("beta"),
+        ..crate::support::release(1)
+    };
+    runner.apply(vec![Spec::Cohort(crate::support::cohort("beta")), Spec::Release(Box::new(again))]);
+    assert_eq!(holds(&runner), 601, "a draft of the same bundle brings them back");
+}
+
+#[test]
 fn too_many_failed_attempts_start_a_backoff() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     runner.apply(vec![Spec::Product(retrying(3, 24))]);

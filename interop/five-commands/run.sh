@@ -76,7 +76,7 @@ quietly as_root 1 'tidegate rollout complete api-1.0.0 --yes --reason test'
 for n in 4 5; do TIMEOUT=240 wait_for "m$n runs the signed service" runs $n api 1.0.0; done
 pass "signing adds one command"
 machine=$(as_root 4 'tidegate-agent status --service web --output json' | jq -r .device)
-runs_both() { [ "$(as_root 1 "tidegate device runs $machine" | grep -Ec '(web|api)-1.0.0')" = 2 ]; }
+runs_both() { [ "$(as_root 1 "tidegate device get $machine" | grep -Ec 'runs .*(web|api)-1.0.0')" = 2 ]; }
 TIMEOUT=180 wait_for "one query shows both services" runs_both
 
 agent_pid() { on 4 systemctl show --value --property MainPID tidegate-agent; }

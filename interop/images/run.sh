@@ -124,7 +124,7 @@ installs() {
   boot "$2" "$3"
   expect "$1" "^$2 $4$" cat "$2/installed"
   boot "$2" "$4" '-c 2'
-  wait_for "its success counts" prints "succeeded +router-$4" tidegate device history "${unit:-unit}-$2" --product router
+  wait_for "its success counts" prints "succeeded +router-$4" tidegate device get "${unit:-unit}-$2" --product router
 }
 # gets_nothing DESCRIPTION BOARD VERSION
 gets_nothing() {

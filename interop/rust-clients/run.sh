@@ -25,7 +25,7 @@ change rollout resume pump-5.0.0
 for number in $(seq 150); do
   for _ in 1 2; do quietly hawkbit "d$number" x86_64 3.0.0 fetch; done
 done
-[ "$(grep -c ' 200 .*/d[0-9]*/deploymentBase/1$' access.log)" = 150 ] || fail "not every device fetched its action"
+[ "$(grep -c ' 200 .*/d[0-9]*/deploymentBase/[0-9]*$' access.log)" = 150 ] || fail "not every device fetched its action"
 pass "pump: 150 of 150 actions are found on the next node"
 
 omaha() { client omaha "$public_url/service/update2/json" lamp "$@"; }

@@ -41,9 +41,11 @@ add_fleet() {
   wait_for "$name reports" responds '^202' "$n" /v1/events "{\"events\":[$(event "$name-bad" failed wifi),$(event "$name-good" succeeded '')]}"
   wait_for "$name gets a reboot lock" responds '^200' "$n" /v1/pre-reboot "$(machine "$name" holder)"
   change rollout resume thermo-2.0.0
-  wait_for "$name gets an action" responds deploymentBase/1 "$n" "$ddi"
-  wait_for "$name fetches it" responds '"version":"2.0.0"' "$n" "$ddi/deploymentBase/1"
-  wait_for "$name closes it" responds '^(200|410)' "$n" "$ddi/deploymentBase/1/feedback" \
+  wait_for "$name gets an action" responds deploymentBase/ "$n" "$ddi"
+  local action
+  action=$(request "$n" "$ddi" | grep -o 'deploymentBase/[0-9]*')
+  wait_for "$name fetches it" responds '"version":"2.0.0"' "$n" "$ddi/$action"
+  wait_for "$name closes it" responds '^(200|410)' "$n" "$ddi/$action/feedback" \
     '{"status":{"execution":"closed","result":{"finished":"success"}}}'
   change rollout pause thermo-2.0.0
   fleets+=("$name")

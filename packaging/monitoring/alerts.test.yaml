@@ -199,6 +199,21 @@ tests:
               summary: "edge-1 cannot deliver its sightings and drops new ones: rollouts see fewer devices"
               action: tidegate doctor; on an edge, check the link to its upstreams
       - {eval_time: 20m, alertname: TidegateSightingsDropped}
+  - name: unhealthy devices warn once for all nodes
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_fleet_attention_devices{instance="node-1", product="web", cause="DEVICES_UNHEALTHY"}', values: 2x8}
+      - {series: 'tidegate_fleet_attention_devices{instance="node-2", product="web", cause="DEVICES_UNHEALTHY"}', values: 2x8}
+      - {series: 'tidegate_fleet_attention_devices{instance="node-1", product="web", cause="FITS_NO_DEVICE"}', values: 0x8}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: TidegateDevicesNeedAttention
+        exp_alerts:
+          - exp_labels: {severity: warning, product: web, cause: DEVICES_UNHEALTHY}
+            exp_annotations:
+              summary: "2 devices of product web need attention: DEVICES_UNHEALTHY"
+              action: tidegate status web
+
   - name: withheld rollouts warn, except during a restart
     interval: 1m
     input_series:

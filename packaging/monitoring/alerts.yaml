@@ -175,6 +175,13 @@ groups:
         annotations:
           summary: "Product {{ $labels.product }} refuses reports at its quota, and its gated rollouts are frozen"
           action: "tidegate fleet usage; tidegate explain fleet-quota"
+      - alert: TidegateDevicesNeedAttention
+        expr: max by (product, cause) (tidegate_fleet_attention_devices) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} devices of product {{ $labels.product }} need attention: {{ $labels.cause }}"
+          action: "tidegate status {{ $labels.product }}"
       # The other reasons count repeated checks, and checks that are not valid evidence.
       - alert: TidegateSightingsDropped
         expr: increase(tidegate_sightings_dropped_total{reason="queue_full"}[10m]) > 0

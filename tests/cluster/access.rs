@@ -14,7 +14,7 @@ const CLIENTS: &str = r#"
     $ echo build > f"#;
 
 /// Runs a transcript against a node and an edge. A command that ends with `# retry` is repeated until its output matches.
-async fn run(settings: &str, transcript: &str) {
+pub async fn run(settings: &str, transcript: &str) {
     let cluster = Cluster::start_with(1, settings).await;
     let edge = Edge::start(cluster.folder.path(), "edge", &cluster.endpoints(), &[]);
     let node = cluster.nodes[0].addresses.device.clone();

@@ -242,7 +242,7 @@ async fn a_forgotten_device_leaves_every_query() {
         let shown = site.json(command).await.to_string();
         assert!(shown.contains(kept) && !shown.contains("erase-me"), "{command}: {shown}");
     }
-    let (code, _, error) = site.try_run("device history erase-me --product app").await;
+    let (code, _, error) = site.try_run("device get erase-me --product app").await;
     assert!(code == Some(1) && error.contains("NOT_FOUND"), "{error}");
     assert!(site.json("audit tail").await.to_string().contains("forget devices of product app: erase-me"));
 

@@ -24,7 +24,6 @@ fn is_read_only(command: &str) -> bool {
         "device list",
         "device get",
         "device versions",
-        "device history",
         "diff",
         "history",
         "export",

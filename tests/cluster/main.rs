@@ -9,6 +9,7 @@ mod damage;
 mod deploy;
 mod dev;
 mod device_tokens;
+mod devices;
 mod disk;
 mod drain;
 mod edges;

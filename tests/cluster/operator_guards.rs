@@ -163,7 +163,7 @@ async fn device_text_cannot_control_the_terminal() {
         "check --device d1 --explain",
         "device versions --by model",
         "device list --known",
-        "device history d1",
+        "device get d1",
         "events tail",
     ] {
         for format in ["table", "json", "yaml"] {
@@ -181,9 +181,9 @@ async fn the_history_of_a_device_shows_when_an_undated_event_was_received() {
     let cluster = start(1).await;
     let event = json!({"event_id": "e1", "product": "app", "device": "d1", "release": "r1", "kind": "succeeded"});
     cluster.device(0).report(&json!([event]), TIMEOUT).await.expect("the node responds");
-    let stored = || async { json_of(&cluster, "device history d1").await["events"].get(0).cloned() };
+    let stored = || async { json_of(&cluster, "device get d1").await[0]["events"].get(0).cloned() };
     let stored = wait::until("the event is archived", TIMEOUT, stored).await;
     assert_eq!(stored["at"], Value::Null, "programs get only what the device sent");
-    let table = run(&cluster, "device history d1").await;
+    let table = run(&cluster, "device get d1").await;
     assert!(table.contains(stored["taken_in_at"].as_str().expect("a time")), "{table}");
 }

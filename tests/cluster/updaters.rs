@@ -77,7 +77,7 @@ async fn a_hawkbit_device_continues_on_any_node_or_edge() {
     let offered = wait_for_link(&nodes[0], "deploymentBase").await;
     let known = || async {
         let answer = nodes[1].lock().await.get(&offered, TIMEOUT).await.ok()?;
-        (answer.body["id"] == "1").then_some(())
+        answer.body["id"].as_str().filter(|id| offered.contains(id)).map(drop)
     };
     wait::until("another node knows it", TIMEOUT, known).await;
     let is_accepted =

@@ -164,7 +164,13 @@ impl Frontend {
             ..Check::default()
         };
         let decision = tidegate_eligibility::decide(snapshot, &request, now);
-        self.source.record_sighting(snapshot.catalog(), &request, tidegate_gateway::CheckOutcome::Idle, &Default::default(), now);
+        self.source.record_sighting(
+            snapshot.catalog(),
+            (&request, None),
+            tidegate_gateway::CheckOutcome::Idle,
+            &Default::default(),
+            now,
+        );
         let offered = decision.target.filter(|_| decision.is_offer()).and_then(|target| target.release);
         Decided {
             reason: decision.reason.as_str().to_owned(),

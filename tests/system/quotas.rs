@@ -148,8 +148,11 @@ async fn hawkbit_state_fills_a_quota() {
     let offered = offered.into_inner();
     assert!(offered.len() > 100, "only {} devices got an action", offered.len());
     for key in offered {
-        let path = format!("/full/controller/v1/{key}/deploymentBase/1");
-        assert_eq!(site.cluster.device(0).get(&path, TIMEOUT).await.expect("the node is alive").status, 200, "{path}");
+        let root = format!("/full/controller/v1/{key}");
+        let poll = site.cluster.device(0).get(&root, TIMEOUT).await.expect("the node is alive").body;
+        let link = poll["_links"]["deploymentBase"]["href"].as_str().expect("the action is still open");
+        let path = &link[link.find(&root).expect("a link lies below the device")..];
+        assert_eq!(site.cluster.device(0).get(path, TIMEOUT).await.expect("the node is alive").status, 200, "{path}");
     }
 }
 

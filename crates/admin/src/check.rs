@@ -3,16 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, NoDecision, SnapshotGuard, Stop, decide};
+use tidegate_check::{
+    BadRequest, BorrowedRequest, CheckRequest, NoDecision, Reason, SnapshotGuard, Stop, Target, decide, explain_query,
+};
+use tidegate_dialects::question;
 use tidegate_eligibility::Snapshot;
-use tidegate_model::{Span, Timestamp};
+use tidegate_model::{Artifact, DeviceKey, Span, Timestamp, Updater};
 use tidegate_platform::Freshness;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
 use tidegate_replica::{Published, RequestError, Result};
 
-use crate::access::{Action, Admin};
+use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 use crate::fields::required;
 
@@ -95,15 +98,37 @@ impl Admin {
         let published = node.replica.read_local()?;
         let now = Timestamp::from_millis(request.at_ms.unwrap_or_else(|| freshness.decision_wall_ms()));
         let held = ProvenSnapshot { proof, published, freshness, monitoring_age: node.events.monitoring_age(), max_staleness };
-        let decided = decide(&held, &BorrowedRequest::from(&check).as_request(), now, check.explain);
+        let decided = match Updater::parse(&request.protocol) {
+            Some(updater) => question::ask(updater, &check, |check, query| {
+                let obstacle = |target: &Target<'_>, files: &[Artifact]| {
+                    let has_failed = || has_failed_action(node, updater, check, target, now).then_some(Reason::HoldBackoff);
+                    question::obstacle(updater, files).or_else(has_failed)
+                };
+                explain_query(&held, &BorrowedRequest::from(check).as_request(), (query, updater.abilities()), now, obstacle)
+            }),
+            None if request.protocol.is_empty() => decide(&held, &BorrowedRequest::from(&check).as_request(), now, check.explain),
+            None => return Err(RequestError::field("protocol", request.protocol, "must be the name of an updater's protocol")),
+        };
         let node = node.replica.config.node.to_string();
         let retry_after_s = |after: Span| after.as_millis().div_ceil(1_000);
         let answer = decided.response(&node, check.nonce.as_deref(), retry_after_s);
         let answer = answer.map_err(|none| no_decision_error(none, &check.product))?;
+        let decision = device::CheckResponse::from(&answer);
         Ok(admin::CheckForUpdateResponse {
-            decision: Some((&answer).into()),
+            decision: Some(device::CheckResponse { trace: if check.explain { decision.trace } else { Vec::new() }, ..decision }),
             hypothetical: request.at_ms.is_some(),
             decided_at_ms: now.as_millis(),
         })
     }
+}
+
+/// hawkBit and Mender devices get no new action for a release that has failed on them, unless their product has `retry`.
+fn has_failed_action(node: &Backends, updater: Updater, check: &CheckRequest, target: &Target<'_>, now: Timestamp) -> bool {
+    let (product, published) = (&target.bundle.product, node.replica.snapshots.load());
+    let is_retried = published.state.catalog().products().get(product).is_some_and(|stored| stored.body.retry.is_some());
+    let key = check.device.as_deref().and_then(|key| DeviceKey::new(key).ok());
+    matches!(updater, Updater::Ddi | Updater::Mender)
+        && !is_retried
+        && target.release.is_some()
+        && key.is_some_and(|key| node.events.evidence().blocks_retry(product, &key, &target.bundle.id, now))
 }

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use tidegate_controller::{OutcomeCounts, count_outcomes};
+use tidegate_fleet::census::Condition;
 use tidegate_fleet::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
-use tidegate_model::{Catalog, CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
+use tidegate_fleet::{FleetState, LastCheck, VersionChange};
+use tidegate_model::{CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::CheckRequest;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
@@ -30,10 +32,12 @@ impl Admin {
             attributes: request.attributes.into_iter().collect(),
             tags: request.tags.into_iter().collect(),
             runs: request.runs.as_deref().map(|release| id("runs", release, ReleaseId::new)).transpose()?,
+            condition: condition_in(request.condition.as_deref())?,
         };
         let (fleet_state, size) = (node.events.evidence(), page_size(request.page_size));
+        let now = node.replica.now();
         let page = move || {
-            let scanned = known_devices(published.state.catalog(), &fleet_state, &product, last.as_ref(), &filter);
+            let scanned = known_devices(published.state.catalog(), &fleet_state, &product, last.as_ref(), (&filter, now));
             page(scanned, size)
         };
         node.query("known devices", page).await
@@ -66,22 +70,17 @@ impl Admin {
         let as_of_ms = node.replica.platform.clock.wall_ms();
         let count = move || {
             let now = count_versions(published.state.catalog(), &fleet_state, &product, request.attribute.as_deref());
-            let since = request.since_ms.map(Timestamp::from_millis);
-            let past = since.map(|since| (fleet_state.past_versions(&product.id, since), since));
-            let past = past.into_iter().flat_map(|(changes, since)| changes.into_iter().map(move |change| (change, since)));
             admin::CountVersionsResponse {
                 now: now
                     .into_iter()
                     .map(|((runs, value), devices)| admin::VersionCount { release: name(runs.as_ref()), value, devices })
                     .collect(),
-                past: past
-                    .map(|(change, since)| admin::VersionChange {
-                        release: name(change.runs.as_ref()),
-                        // The current hour ends in the future.
-                        at_ms: change.at().max(since).as_millis().min(as_of_ms),
-                        devices: change.devices,
-                    })
-                    .collect(),
+                past: past_versions(
+                    &fleet_state,
+                    &product.id,
+                    request.since_ms.map(Timestamp::from_millis),
+                    Timestamp::from_millis(as_of_ms),
+                ),
                 as_of_ms,
             }
         };
@@ -112,7 +111,11 @@ impl Admin {
 
 impl Backends {
     /// Reads the evidence on the blocking pool. If the fleet store fails meanwhile, the partial result is discarded.
-    async fn query<T: Send + 'static>(&self, name: &'static str, read: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+    pub(crate) async fn query<T: Send + 'static>(
+        &self,
+        name: &'static str,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
         let result = self.replica.blocking(name, read).await?;
         self.events.require_loaded().map(|()| result)
     }
@@ -153,7 +156,7 @@ fn page(devices: impl Iterator<Item = Scanned>, size: usize) -> admin::ListKnown
     page
 }
 
-fn device_out(device: KnownDevice) -> admin::KnownDevice {
+pub(crate) fn device_out(device: KnownDevice) -> admin::KnownDevice {
     admin::KnownDevice {
         key: device.key.to_string(),
         registered: device.is_registered,
@@ -162,16 +165,47 @@ fn device_out(device: KnownDevice) -> admin::KnownDevice {
         seen_at_ms: device.seen_at.map(Timestamp::as_millis),
         attributes: device.attributes.into_iter().collect(),
         tags: device.tags.into_iter().collect(),
+        version: device.version.unwrap_or_default(),
     }
 }
 
-/// The check that a device would send. `version` replaces the one that it reported, if it runs no known release.
-pub(crate) fn last_check(catalog: &Catalog, product: &ProductId, mut device: KnownDevice, version: Option<&str>) -> CheckRequest {
-    let reported = device.version.take();
-    let cohort = std::mem::replace(&mut device.cohort, device.reported_cohort.take());
-    let check = tidegate_planning::comparison::likely_check(catalog, product, cohort.as_ref(), device_out(device));
-    let version = version.map(str::to_owned).or(reported).filter(|_| check.bundle.is_none());
-    CheckRequest { version: version.or(check.version), ..check }
+pub(crate) fn check_out(product: &ProductId, key: &DeviceKey, LastCheck { report, attributes, tags }: LastCheck) -> CheckRequest {
+    let [release, bundle, version] =
+        [report.release, report.bundle, report.version].map(|text| Some(text).filter(|it| !it.is_empty()));
+    CheckRequest {
+        product: product.to_string(),
+        device: Some(key.to_string()),
+        release,
+        bundle,
+        version,
+        attributes: attributes.into_iter().collect(),
+        tags,
+        security_epoch: report.security_epoch,
+        group: report.group.map(u32::from),
+        ..CheckRequest::default()
+    }
+}
+
+pub(crate) fn condition_in(name: Option<&str>) -> Result<Option<Condition>> {
+    let rule = || format!("must be one of {}", Condition::ALL.map(Condition::as_str).join(", "));
+    name.map(|name| Condition::parse(name).ok_or_else(|| RequestError::field("condition", name, rule()))).transpose()
+}
+
+/// The devices of each release at `since`, and each later change.
+pub(crate) fn past_versions(
+    fleet_state: &FleetState,
+    product: &ProductId,
+    since: Option<Timestamp>,
+    now: Timestamp,
+) -> Vec<admin::VersionChange> {
+    let Some(since) = since else { return Vec::new() };
+    let change = |change: VersionChange| admin::VersionChange {
+        release: name(change.runs.as_ref()),
+        // The current hour ends in the future.
+        at_ms: change.at().max(since).min(now).as_millis(),
+        devices: change.devices,
+    };
+    fleet_state.past_versions(product, since).into_iter().map(change).collect()
 }
 
 fn outcomes_out(counts: OutcomeCounts) -> admin::OutcomeCounts {
@@ -180,6 +214,7 @@ fn outcomes_out(counts: OutcomeCounts) -> admin::OutcomeCounts {
     admin::OutcomeCounts { stage, value, before, offered, downloading, installing, succeeded, failed, rolled_back, silent }
 }
 
-fn name(release: Option<&ReleaseId>) -> String {
-    release.map(ReleaseId::to_string).unwrap_or_default()
+/// Empty for `None`.
+pub(crate) fn name(id: Option<&impl ToString>) -> String {
+    id.map(ToString::to_string).unwrap_or_default()
 }

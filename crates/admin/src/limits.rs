@@ -76,3 +76,7 @@ pub const EDGE_NAMES_MAX: usize = 8;
 pub const UPLOADED_PIECES_MAX: usize = 200_000;
 /// Plans of one pause while gates or other operators stop its releases first. Then it fails with ILLEGAL_TRANSITION.
 pub const PAUSE_ATTEMPTS_MAX: usize = 5;
+/// Events in the view of one device; older ones are left out.
+pub const DEVICE_EVENTS_MAX: usize = 1_000;
+/// Attributes by which a fleet report groups; more are refused.
+pub const REPORT_GROUPINGS_MAX: usize = 8;

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use tidegate_check::CheckRequest;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
 use tidegate_eligibility::{Snapshot, compile};
+use tidegate_fleet::LastCheck;
+use tidegate_fleet::known::Loaded;
 use tidegate_fleet::{KnownDevice, known_device};
 use tidegate_model::{Command, DeviceKey, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp};
 use tidegate_planning::audience::Audience;
@@ -16,7 +18,7 @@ use tidegate_replica::{DryRun, RequestError, Result};
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
-use crate::known_devices::last_check;
+use crate::known_devices::check_out;
 use crate::scans::{Demand, Scanned};
 
 /// A previewed command.
@@ -80,7 +82,8 @@ impl Admin {
             caller.require(Some(product.as_str()))?;
             let device =
                 catalog.products().get(product).and_then(|stored| known_device(catalog, &fleet_state, &stored.body, key));
-            device.into_iter().for_each(|device| impact.add(product, None, device, now));
+            let last = || LastCheck::of(catalog, &Loaded::find(catalog, &fleet_state, product, key).known());
+            device.iter().for_each(|device| impact.add(product, None, (device, last()), now));
         }
         Ok(Scanned { value: Arc::new(impact.counts), percent: None, as_of: now })
     }
@@ -149,8 +152,19 @@ impl Impact {
         Self { before: run.before.clone(), after, applied_at: run.at, counts: FleetComparison::default() }
     }
 
-    fn add(&mut self, product: &ProductId, target_of: Option<&ReleaseId>, device: KnownDevice, now: Timestamp) {
-        if let Ok(check) = CheckRequest::try_from(last_check(self.before.catalog(), product, device, None)) {
+    fn add(
+        &mut self,
+        product: &ProductId,
+        target_of: Option<&ReleaseId>,
+        (device, last): (&KnownDevice, LastCheck),
+        now: Timestamp,
+    ) {
+        let (catalog, mut check) = (self.before.catalog(), check_out(product, &device.key, last));
+        // A device that is only registered will report a version.
+        if device.runs.is_none() && device.version.is_none() {
+            check.version = tidegate_planning::comparison::assumed_version(catalog, product, device.cohort.as_ref());
+        }
+        if let Ok(check) = CheckRequest::try_from(check) {
             self.counts.add(&self.before, &self.after, &check, target_of, now.max(self.applied_at));
         }
     }
@@ -163,7 +177,9 @@ impl Scan for ImpactScan {
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
         let release_of = self.2.finder();
-        self.0.next_devices(inputs, |product, device| self.1.add(product, release_of(product, &device), device, inputs.now))
+        self.0.next_devices(inputs, |product, device, last| {
+            self.1.add(product, release_of(product, &device), (&device, last), inputs.now)
+        })
     }
 
     fn output(&self) -> FleetComparison {

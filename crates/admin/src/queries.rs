@@ -5,18 +5,15 @@ use std::future::ready;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
-use tidegate_controller::scans::{
-    Census, CensusScan, Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan,
-};
+use tidegate_controller::scans::{Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan};
 use tidegate_fleet::KnownDevice;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::admin::v1 as admin;
-use tidegate_proto::device::v1::{CheckRequest, CheckResponse, InstallEventKind};
+use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
-use crate::known_devices::last_check;
 use crate::scans::{Demand, Scanned, Stepper};
 use crate::view::View;
 
@@ -35,13 +32,6 @@ impl Admin {
             own.troubles.retain(|release, _| view.catalog.releases().contains_key(release));
         }
         Ok(scanned)
-    }
-
-    /// The devices of a product, by their cohort and their release.
-    pub async fn census(&self, caller: &Caller, view: &View, product: &ProductId, demand: Demand) -> Result<Scanned<Census>> {
-        let node = self.authorize_for(caller, Action::ReadFleet, Some(product.as_str()))?;
-        let rows = view.fleet_state.usage(product).devices;
-        node.scans.get(format!("census {product}"), (demand, rows), ready(Ok(CensusScan::new(product.clone())))).await
     }
 
     /// The attempts at a release, over time and by model.
@@ -95,39 +85,28 @@ impl Admin {
         Ok(stream::try_unfold(first, next).boxed())
     }
 
-    /// What a device would be offered if it repeated its last check, with the trace. It is decided even on a stale state.
-    /// `version` applies if the device runs no known release.
-    pub async fn explain_device(
-        &self,
-        caller: &Caller,
-        view: &View,
-        product: &ProductId,
-        device: KnownDevice,
-        version: Option<&str>,
-    ) -> Result<CheckResponse> {
-        let check = Some(CheckRequest { explain: true, ..last_check(&view.catalog, product, device, version) });
-        let request = admin::CheckForUpdateRequest { check, at_ms: Some(view.now.as_millis()) };
-        Ok(self.check_for_update(caller, request).await?.decision.unwrap_or_default())
-    }
-
-    /// The newest `count` archived events of a device, oldest first.
-    pub async fn device_events(
+    /// The newest `count` archived events of a device, oldest first, and its last failure or crash.
+    pub(crate) async fn device_events(
         &self,
         caller: &Caller,
         product: &ProductId,
         key: &DeviceKey,
         count: usize,
-    ) -> Result<Vec<admin::RecordedEvent>> {
+    ) -> Result<(Vec<admin::RecordedEvent>, Option<admin::RecordedEvent>)> {
         let stepper = self.authorize_for(caller, Action::ReadFleet, Some(product.as_str()))?.scans.stepper.clone();
         let filter =
             admin::EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..Default::default() };
-        let mut newest = Vec::new();
+        let (mut newest, mut last_error) = (Vec::new(), None);
+        let errors = [InstallEventKind::Failed, InstallEventKind::RolledBackLocally, InstallEventKind::Crashed];
         read_archive(&stepper, &filter, |events| {
+            let error =
+                events.iter().rfind(|recorded| recorded.event.as_ref().is_some_and(|event| errors.contains(&event.kind())));
+            last_error = error.cloned().or(last_error.take());
             newest.extend(events);
             newest.drain(..newest.len().saturating_sub(count));
         })
         .await?;
-        Ok(newest)
+        Ok((newest, last_error))
     }
 }
 

@@ -110,7 +110,8 @@ fn unary_operations() -> Vec<(String, Route)> {
         DeviceService: put_device, get_device, list_devices, delete_device, check_for_update, record_install_event;
         EventService: list_events;
         ExclusionService: put_exclusion, get_exclusion, list_exclusions, delete_exclusion;
-        FleetService: list_known_devices, get_known_device, count_versions, count_outcomes, list_reboots, set_reboot_slots,
+        FleetService: list_known_devices, get_known_device, describe_device, get_fleet_status, get_fleet_report,
+            count_versions, count_outcomes, list_reboots, set_reboot_slots,
             release_reboot, get_fleet_usage, forget_devices;
         HoldService: put_hold, get_hold, list_holds, delete_hold;
         OverrideService: put_override, get_override, list_overrides, delete_override;

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use tidegate_eligibility::{Decision, InstallMode, Premises, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
+use tidegate_eligibility::{Decision, InstallMode, Premises, Query, Reason, Request, Snapshot, Source, Stamp, Target, Urgency};
 use tidegate_model::updater::Abilities;
 use tidegate_model::{Artifact, CohortId, ReleaseId, Span, Timestamp, VersionText};
 
@@ -110,6 +110,27 @@ pub fn decide_query<'s>(
         retry_after: decision.retry_after,
         check_within: decided.check_within,
     }
+}
+
+/// Like [`decide_query`], for an operator: the result has the trace, and cannot become an [`Offer`]. `obstacle` says why the adapter
+/// would drop an offer with these files.
+pub fn explain_query<'s>(
+    guard: &'s (impl SnapshotGuard + ?Sized),
+    request: &Request<'_>,
+    (query, abilities): (Query<'_>, Abilities),
+    now: Timestamp,
+    obstacle: impl FnOnce(&Target<'s>, &[Artifact]) -> Option<Reason>,
+) -> (Decided<'s>, Reason) {
+    let (premises, mut trace) = (Premises { asks_user: abilities.asks_user, ..Premises::default() }, Trace::default());
+    let decision = tidegate_eligibility::trace_under(guard.snapshot(), request, (query, premises), now, &mut trace);
+    let mut decided = conclude(guard, request, (query, abilities), decision, trace.lines(guard.snapshot(), request), now);
+    if let Some(reason) =
+        decided.decision.target.filter(|_| decided.decision.is_offer()).and_then(|it| obstacle(&it, &decided.artifacts))
+    {
+        decided.decision = denied(decided.decision, reason);
+    }
+    let reason = decided.decision.public().reason;
+    (decided, reason)
 }
 
 /// Withholds an unmonitored rollout, applies the stop list and the update slots, and then reads the snapshot's age.

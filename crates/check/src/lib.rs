@@ -29,7 +29,8 @@ mod value;
 mod tests;
 
 pub use decide::{
-    Decided, NoDecision, Verdict, apply_update_slots, ceil_ms, decide, decide_query, limited, public_decision, retry_delay,
+    Decided, NoDecision, Verdict, apply_update_slots, ceil_ms, decide, decide_query, explain_query, limited, public_decision,
+    retry_delay,
 };
 pub use download::Download;
 pub use feed::{Feed, FeedEntry};

@@ -27,7 +27,19 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] `INVALID_REQUEST` or `UNKNOWN_PRODUCT`; a negative decision is no error.
     pub async fn check(&self, check: &device::CheckRequest, at: Option<Timestamp>) -> Result<Checked, Error> {
-        let message = admin::CheckForUpdateRequest { check: Some(check.clone()), at_ms: at.map(Timestamp::as_millis) };
+        self.check_as("", check, at).await
+    }
+
+    /// The same for a client of another protocol, such as `mender`.
+    ///
+    /// # Errors
+    /// As for [`check`](Self::check).
+    pub async fn check_as(&self, protocol: &str, check: &device::CheckRequest, at: Option<Timestamp>) -> Result<Checked, Error> {
+        let message = admin::CheckForUpdateRequest {
+            check: Some(check.clone()),
+            at_ms: at.map(Timestamp::as_millis),
+            protocol: protocol.to_owned(),
+        };
         let response = self.call(Kind::Read, &message, rpc!(DeviceServiceClient::check_for_update)).await?;
         Ok(Checked {
             decision: response.decision.ok_or_else(|| Error::bad_response("missing field `decision`"))?,

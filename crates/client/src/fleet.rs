@@ -20,6 +20,8 @@ pub struct DeviceFilter {
     pub tags: Vec<String>,
     /// The installed release.
     pub runs: Option<ReleaseId>,
+    /// Its condition, such as `unhealthy`.
+    pub condition: Option<String>,
 }
 
 impl Client {
@@ -41,6 +43,7 @@ impl Client {
             runs: filter.runs.as_ref().map(ToString::to_string),
             page_size: limits::PAGE_OBJECTS.min(u32::try_from(devices_max).unwrap_or(u32::MAX)),
             page_token: String::new(),
+            condition: filter.condition.clone(),
             consistency: wire(consistency),
         };
         let mut devices = Vec::new();
@@ -70,6 +73,37 @@ impl Client {
             admin::GetKnownDeviceRequest { product: product.to_string(), key: key.to_string(), consistency: wire(consistency) };
         let response = self.call(Kind::Read, &message, rpc!(FleetServiceClient::get_known_device)).await?;
         response.device.ok_or_else(|| Error::bad_response("missing field `device`"))
+    }
+
+    /// Describes the devices that have a key or a host name, in one product or in all, with their newest `events`.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `NOT_FOUND` if there is none.
+    pub async fn describe_device(&self, name: &str, product: Option<&str>, events: u32) -> Result<Vec<admin::DeviceView>, Error> {
+        let (name, product, consistency) = (name.to_owned(), product.map(str::to_owned), wire(Consistency::Linearizable));
+        let message = admin::DescribeDeviceRequest { name, product, events, consistency };
+        Ok(self.call(Kind::Read, &message, rpc!(FleetServiceClient::describe_device)).await?.devices)
+    }
+
+    /// What the devices of each cohort and environment run, and what needs attention.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `NOT_FOUND` if there is no such product.
+    pub async fn fleet_status(
+        &self,
+        product: &ProductId,
+        consistency: Consistency,
+    ) -> Result<admin::GetFleetStatusResponse, Error> {
+        let message = admin::GetFleetStatusRequest { product: product.to_string(), consistency: wire(consistency) };
+        self.call(Kind::Read, &message, rpc!(FleetServiceClient::get_fleet_status)).await
+    }
+
+    /// Counts devices by their version or an attribute, in groups.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `NOT_FOUND` if there is no such product, or `INVALID_REQUEST` if the report has too many rows.
+    pub async fn fleet_report(&self, request: &admin::GetFleetReportRequest) -> Result<admin::GetFleetReportResponse, Error> {
+        self.call(Kind::Read, request, rpc!(FleetServiceClient::get_fleet_report)).await
     }
 
     /// Counts devices by installed release, optionally grouped by `attribute`, with the history from `since`.

@@ -9,6 +9,7 @@ pub mod holds;
 pub mod home;
 mod product;
 pub mod releases;
+pub mod report;
 pub mod rollout;
 pub mod rollouts;
 pub mod search;

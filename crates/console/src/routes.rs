@@ -210,6 +210,8 @@ async fn route(cx: &Context<'_>, is_post: bool) -> Result<Reply> {
         (false, ["rollouts", id]) => pages::rollout::page(cx, id).await?,
         (false, ["devices"]) => pages::devices::page(cx).await?,
         (false, ["devices.csv"]) => return pages::devices::export(cx).await,
+        (false, ["report"]) => pages::report::page(cx).await?,
+        (false, ["report.csv"]) => return pages::report::export(cx).await,
         (false, ["device"]) => pages::device::page(cx).await?,
         (false, ["releases"]) => pages::releases::products(cx),
         (false, ["releases", product]) => pages::releases::page(cx, product).await?,

@@ -148,9 +148,10 @@ pub struct Freshness {
 
 impl Freshness {
     pub fn of<T>(scanned: &Scanned<T>, now: Timestamp) -> Self {
-        Self {
-            percent: scanned.percent,
-            age: (now.since(scanned.as_of) > Span::from_secs(10)).then(|| text::relative(scanned.as_of, now)),
-        }
+        Self::new(scanned.percent, scanned.as_of, now)
+    }
+
+    pub fn new(percent: Option<u64>, as_of: Timestamp, now: Timestamp) -> Self {
+        Self { percent, age: (now.since(as_of) > Span::from_secs(10)).then(|| text::relative(as_of, now)) }
     }
 }

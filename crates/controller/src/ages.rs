@@ -6,6 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::bucket::round_down;
+use tidegate_fleet::limits::DEADLINE_BUCKET;
+use tidegate_fleet::spans::class as age_class;
 use tidegate_model::{Span, Timestamp};
 
 use crate::adaptive::End;
@@ -14,9 +17,6 @@ use crate::gate_counts::{StageCounts, Tally};
 use crate::limits::{AGES_TESTED, FALSE_ALARMS};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
-use tidegate_fleet::bucket::round_down;
-use tidegate_fleet::limits::DEADLINE_BUCKET;
-use tidegate_fleet::spans::class as age_class;
 
 /// When devices reported success, and how long the ones that failed later had run the release.
 #[derive(Clone, Debug, Default)]

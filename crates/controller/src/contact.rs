@@ -3,6 +3,13 @@
 //! Unchanged checks are rarely logged. [`FleetState::awaits_check`] names the few that a gate needs.
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
+use tidegate_fleet::Sighting;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::facts::SeenFacts;
+use tidegate_fleet::limits::SIGHTING_LAG;
+use tidegate_fleet::tables::Phase;
+use tidegate_fleet::{FleetState, Seen};
 use tidegate_model::{
     Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, cadence, continuous, waitlist, withdrawal,
 };
@@ -12,13 +19,7 @@ use crate::limits::{
     ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS,
 };
 use crate::rollout_view::RolloutView;
-use tidegate_fleet::Sighting;
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::bucket::end_of;
-use tidegate_fleet::facts::SeenFacts;
-use tidegate_fleet::limits::SIGHTING_LAG;
-use tidegate_fleet::tables::Phase;
-use tidegate_fleet::{FleetState, Seen};
+use crate::sample::{Sample, sample};
 
 /// What a device's checks say about its attempt at one release.
 #[derive(Clone, Copy, Default)]
@@ -51,18 +52,6 @@ impl Contact {
             runs_release: running.is_some(),
             unchecked_since: running.and_then(Self::unchecked_since),
         }
-    }
-}
-
-/// The same pseudo-random part of a product's devices on every node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sample {
-    parts: u32,
-}
-
-impl Sample {
-    pub(crate) fn contains(self, device: &DeviceKey) -> bool {
-        Salt([0; 16]).position(device.as_str()).group(self.parts) == 0
     }
 }
 
@@ -108,11 +97,6 @@ pub(crate) fn is_lost(fleet_state: &FleetState, view: &RolloutView<'_>, device: 
         && contact_samples(fleet_state, &release.product).contains(device, release.rollout.salt)
 }
 
-/// From `devices` to twice as many of the product's devices, or all. It changes only when the fleet doubles or halves.
-pub(crate) fn sample(fleet_state: &FleetState, product: &ProductId, devices: u64) -> Sample {
-    Sample { parts: 1 << (fleet_state.usage(product).devices / devices).clamp(1, u32::MAX.into()).ilog2() }
-}
-
 pub(crate) fn contact_samples(fleet_state: &FleetState, product: &ProductId) -> ContactSamples {
     let (min, max) = CONTACT_CONTROL_DEVICES;
     let control = sample(fleet_state, product, (fleet_state.usage(product).devices / CONTACT_CONTROL_PART).clamp(min, max));
@@ -124,10 +108,13 @@ pub(crate) fn contact_samples(fleet_state: &FleetState, product: &ProductId) -> 
 #[must_use]
 pub fn is_informative(fleet_state: &FleetState, catalog: &Catalog, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
     fleet_state.device(&sighting.product, &sighting.device).is_none_or(|seen| {
-        let runs_another = sighting.runs.is_some() && sighting.runs != seen.runs;
+        let runs_another = (sighting.runs.is_some() || sighting.names_unreleased()) && sighting.runs != seen.runs;
+        // A check that only repeats a report of success can wait.
+        let reports = seen.report.as_deref().filter(|_| !seen.is_report_outdated).zip(sighting.report.as_ref());
         let is_offered_another = sighting.offered.is_some() && sighting.offered != seen.offered;
         runs_another
             || is_offered_another
+            || reports.is_some_and(|(stored, new)| stored != new)
             || at.since(seen.at).as_millis() >= interval_ms
             || seen.facts != SeenFacts::of(sighting)
             || sighting.timing.is_some_and(|check| {
@@ -148,7 +135,7 @@ pub fn is_informative(fleet_state: &FleetState, catalog: &Catalog, sighting: &Si
     })
 }
 
-/// The time from which a gate needs the device's next check, even if that is unchanged.
+/// The time from which a gate or a rollback needs the device's next check, even if that is unchanged.
 #[must_use]
 pub fn awaits_check(fleet_state: &FleetState, catalog: &Catalog, product: &ProductId, device: &DeviceKey) -> Option<Timestamp> {
     awaits_check_of(fleet_state, catalog, device, &*fleet_state.device(product, device)?)
@@ -193,7 +180,9 @@ fn awaits_check_of(fleet_state: &FleetState, catalog: &Catalog, device: &DeviceK
         awaits_control(fleet_state, catalog, device, seen),
         crate::metrics::sampling::awaits_metrics(fleet_state, catalog, device, seen),
     ];
-    signs_of_life.chain(proof).chain(first).chain(waiting).chain(samples.into_iter().flatten()).min()
+    let rolled_back = seen.offered.as_ref().and_then(|id| withdrawal::rollback_since(&catalog.releases().get(id)?.body.rollout));
+    let confirmation = rolled_back.filter(|since| seen.checked_at() < *since);
+    signs_of_life.chain(confirmation).chain(proof).chain(first).chain(waiting).chain(samples.into_iter().flatten()).min()
 }
 
 /// The time from which a rollout needs the next check of a sampled device.

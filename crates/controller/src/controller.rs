@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::FleetState;
 use tidegate_machine::State;
 use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StageState, StepAction, Timestamp, continuous};
 
@@ -17,7 +18,6 @@ use crate::rollout_view::RolloutView;
 use crate::status::Counters;
 use crate::update_slots::UpdateSlots;
 use crate::{limits, quota};
-use tidegate_fleet::FleetState;
 
 /// Computes the commands that are due.
 ///

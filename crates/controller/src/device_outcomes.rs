@@ -3,6 +3,15 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::census::silent_after;
+use tidegate_fleet::join::join;
+use tidegate_fleet::known::Loaded;
+use tidegate_fleet::known_devices::value_of;
+use tidegate_fleet::tables::Phase;
+use tidegate_fleet::tally::{Group, State, Tally};
+use tidegate_fleet::{FleetState, Seen};
 use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::adaptive::{Habits, Offer, Standing, Timing, WeakProof};
@@ -10,15 +19,6 @@ use crate::contact::Contact;
 use crate::ledgers::Ledgers;
 use crate::limits::TALLY_EXACT_DEVICES_MAX;
 use crate::rollout_view::RolloutView;
-use crate::silence::silent_after;
-use tidegate_fleet::Ending;
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::join::join;
-use tidegate_fleet::known::Loaded;
-use tidegate_fleet::known_devices::value_of;
-use tidegate_fleet::tables::Phase;
-use tidegate_fleet::tally::{Group, State, Tally};
-use tidegate_fleet::{FleetState, Seen};
 
 /// Outcomes of one group. Each device counts once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

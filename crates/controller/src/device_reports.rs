@@ -1,5 +1,7 @@
 //! What the ledgers say about each rollout at one instant.
 
+use tidegate_fleet::known::Loaded;
+use tidegate_fleet::{FleetState, Seen};
 use tidegate_machine::ReasonCode;
 use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction, Timestamp};
 
@@ -14,8 +16,6 @@ use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::{roster, update_slots};
-use tidegate_fleet::known::Loaded;
-use tidegate_fleet::{FleetState, Seen};
 
 /// The evidence of a cluster. `ledgers` must be up to date with the other fields.
 pub(crate) struct DeviceReports<'a> {

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use tidegate_fleet::totals::add_totals;
+use tidegate_fleet::{CrashStats, FleetState};
 use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutState, Selector, Stage, StageState, Timestamp};
 
@@ -17,8 +19,6 @@ use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
 use crate::status::{Cause, Counters, Status, Statuses};
 use crate::{isolation, judge, quota};
-use tidegate_fleet::totals::add_totals;
-use tidegate_fleet::{CrashStats, FleetState};
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_fleet::Ending;
 use tidegate_model::{Evidence, Outcomes};
 
 use crate::adaptive::Assessment;
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
-use tidegate_fleet::Ending;
 
 /// Outcome counts.
 pub type Counts = Outcomes;

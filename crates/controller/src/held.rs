@@ -1,6 +1,8 @@
 //! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
 //! its reports are refused.
 
+use tidegate_fleet::facts::VERSION_ATTRIBUTE;
+use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_machine::rollback;
 use tidegate_model::{
     Catalog, Held, HeldCause, Lack, Release, RolloutState, StageState, Timestamp, continuous, pacing, waitlist,
@@ -19,8 +21,6 @@ use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
-use tidegate_fleet::facts::VERSION_ATTRIBUTE;
-use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// Why a rollout is held.
 pub(crate) struct Finding {

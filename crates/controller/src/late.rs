@@ -1,5 +1,7 @@
 //! Late failures: the sequential test of a passed stage keeps running, so canaries that fail days later stop the rollout.
 
+use tidegate_fleet::FleetState;
+use tidegate_fleet::index::min_key;
 use tidegate_machine::ReasonCode;
 use tidegate_model::{
     Catalog, Evidence, LATE_TROUBLE, Outcomes, Release, RolloutState, SequentialTest, Stage, StageState, StepAction, continuous,
@@ -13,8 +15,6 @@ use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
-use tidegate_fleet::FleetState;
-use tidegate_fleet::index::min_key;
 
 /// The stages that have passed and had a test.
 pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32, SequentialTest)> + 'a {

@@ -10,6 +10,8 @@ mod tracked;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::targets::Installed;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::tables::{Changes, TableId};
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous, pacing, withdrawal};
 
 use self::scan::Budget;
@@ -22,8 +24,6 @@ use crate::ledger::{Change, Ledger, Rules};
 use crate::restrictions::Restrictions;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
-use tidegate_fleet::FleetState;
-use tidegate_fleet::tables::{Changes, TableId};
 
 /// The ledgers, and the inputs that they reflect.
 #[derive(Clone, Default)]

@@ -47,6 +47,7 @@ mod retention;
 mod rollbacks;
 mod rollout_view;
 mod roster;
+mod sample;
 pub mod scans;
 mod sequential;
 mod silence;

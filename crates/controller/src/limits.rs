@@ -193,8 +193,6 @@ pub const ROLLBACK_FOLLOW_UP: Span = Span::from_secs(10);
 pub const ROLLBACK_INSTALL_MIN: Span = Span::from_secs(60);
 /// A device that checks with its old version this long after it began to install has given that up.
 pub const ROLLBACK_INSTALL_MAX: Span = Span::from_secs(60 * 60);
-/// A device that has gone back and crashes twice within this time has failed.
-pub const ROLLBACK_CRASH_GAP_MAX: Span = Span::from_secs(15 * 60);
 /// A failed device that is still offered the old version gets this many checks to retry.
 pub const ROLLBACK_RETRY_CHECKS: u64 = 2;
 /// The devices of a rollback whose silence is tested.

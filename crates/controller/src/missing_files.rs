@@ -1,11 +1,11 @@
 //! Bundles whose files the cluster has lost: they are held, and the outage is no evidence against their releases.
 
+use tidegate_fleet::{Attribution, FleetState};
+use tidegate_fleet::{Event, EventKind, IngestResult};
 use tidegate_model::missing_files::{hold_id, is_held, required};
 use tidegate_model::{Artifact, Bundle, Catalog, Command, HoldKind, HoldScope, HoldSpec, Timestamp};
 
 use crate::batch;
-use tidegate_fleet::{Attribution, FleetState};
-use tidegate_fleet::{Event, EventKind, IngestResult};
 
 /// The result of looking for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! What a product may still store as it approaches its quota, and the holds that stop its rollouts while their gates would be blind.
 
+use tidegate_fleet::{Attribution, FleetState};
+use tidegate_fleet::{Event, EventKind};
 use tidegate_machine::State;
 use tidegate_model::limits::{SHED_HEARTBEATS_PERCENT, SHED_REPORTS_PERCENT};
 use tidegate_model::{
@@ -10,8 +12,6 @@ use tidegate_model::{
 use crate::batch;
 use crate::limits::{QUOTA_RESUME_PERCENT, RESEND_DELAY_MAX};
 use crate::rollout_view::RolloutView;
-use tidegate_fleet::{Attribution, FleetState};
-use tidegate_fleet::{Event, EventKind};
 
 const HOLD_PREFIX: &str = "fleet-full";
 /// The reason of a hold that ended while outcomes were missing. It is stored, and compared by [`awaits_resends_since`].

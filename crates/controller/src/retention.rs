@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::{Finished, FleetState};
 use tidegate_machine::State;
 use tidegate_model::{Catalog, DeviceKey, ProductId, Timestamp};
 
 use crate::quota::Shedding;
-use tidegate_fleet::{Finished, FleetState};
 
 /// The deleted releases, and the finished ones whose attempts are older than their product's retention. A product that nears its quota also
 /// loses those of its oldest one, so that history never stops a rollout.

@@ -3,22 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
-use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Release, ReleaseId, Span, StepAction, Timestamp};
-
-use crate::contact::{installing_since, silence_limit};
-use crate::grace::Outage;
-use crate::limits::{
-    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, STRIKE_RATES,
-};
-use crate::rollout_view::RolloutView;
-use crate::sequential::Weights;
-use crate::update_slots;
 use tidegate_fleet::Ending;
 use tidegate_fleet::FleetState;
 use tidegate_fleet::attempt::Attempt;
 use tidegate_fleet::index::{Term, min_key};
 use tidegate_fleet::known::Loaded;
+use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
+use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Release, ReleaseId, Span, StepAction, Timestamp};
+
+use crate::contact::{installing_since, silence_limit};
+use crate::grace::Outage;
+use crate::limits::{FALSE_ALARMS, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, STRIKE_RATES};
+use crate::rollout_view::RolloutView;
+use crate::sequential::Weights;
+use crate::update_slots;
 
 /// Watches the rollbacks in progress.
 #[derive(Clone, Default)]
@@ -100,7 +98,10 @@ pub(crate) fn has_failed_since(fleet_state: &FleetState, target: &ReleaseId, dev
     let Some(attempt) = fleet_state.attempt(target, device) else { return false };
     let last = attempt.outcomes.last().filter(|last| last.ingested.at > since);
     let is_looping = match attempt.crashes[..] {
-        [.., one, two] => last.is_some_and(|last| last.ingested.at <= one.at) && two.at <= one.at.plus(ROLLBACK_CRASH_GAP_MAX),
+        [.., one, two] => {
+            last.is_some_and(|last| last.ingested.at <= one.at)
+                && two.at <= one.at.plus(tidegate_fleet::limits::CRASH_LOOP_GAP_MAX)
+        }
         _ => false,
     };
     let failure = last.filter(|last| last.ending.is_failure() && !last.is_download_error);

@@ -2,7 +2,6 @@
 //!
 //! Each step may see newer evidence than the one before. Devices are read in key order, so each counts once.
 
-mod census;
 mod cursor;
 mod overview;
 mod rollback;
@@ -12,7 +11,6 @@ mod timeline;
 
 use tidegate_model::{Catalog, Timestamp};
 
-pub use self::census::{Census, CensusScan};
 pub use self::cursor::Cursor;
 pub use self::overview::{Overview, OverviewScan, Trouble};
 pub use self::rollback::{Return, Returns, RollbackScan};

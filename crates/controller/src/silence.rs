@@ -3,19 +3,15 @@
 //! The test is that of `fleet_state::crashes`, with w the share of the group that was offered the release. Nights, holidays and
 //! outages silence both sides and cancel out.
 
+use tidegate_fleet::Seen;
+use tidegate_fleet::bucket::round_up;
+use tidegate_fleet::census::silent_after;
+use tidegate_fleet::limits::COMPARISON_FALSE_ALARMS;
 use tidegate_model::{Exposure, Product, ReleaseId, Span, Stage, Timestamp};
 
 use crate::adaptive::control::Arms;
 use crate::limits::{CONTROL_GONE_INTERVALS, SILENCE_BUCKETS};
 use crate::rollout_view::RolloutView;
-use tidegate_fleet::Seen;
-use tidegate_fleet::bucket::round_up;
-use tidegate_fleet::limits::{COMPARISON_FALSE_ALARMS, SILENT_AFTER_MAX};
-
-/// After how long a device of a product counts as silent.
-pub(crate) fn silent_after(product: &Product) -> Span {
-    product.active_window.min(SILENT_AFTER_MAX)
-}
 
 /// Which devices the silence test of one release compares.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,6 +15,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use tidegate_fleet::FleetState;
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
     Catalog, Command, DeviceKey, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage,
@@ -26,7 +27,6 @@ pub use self::cause::{Cause, Condition, State};
 pub use self::counters::{AwaitedTargets, Counters, Waits};
 use self::restrictions::Restrictions;
 use crate::rollbacks;
-use tidegate_fleet::FleetState;
 
 /// The inputs of all statuses at one instant. Share one among many rollouts: its first use indexes the catalog's holds.
 pub struct Statuses {

@@ -8,6 +8,7 @@ mod holder;
 use std::collections::{BTreeMap, BTreeSet};
 
 use imbl::OrdMap;
+use tidegate_fleet::FleetState;
 use tidegate_model::update_slots::{HOLD_PREFIX, hold_id, holders, limit};
 use tidegate_model::{
     Catalog, Command, DeviceKey, HoldId, HoldKind, HoldScope, HoldSpec, MaxUnavailable, Policy, Release, ReleaseId, Selector,
@@ -19,7 +20,6 @@ use crate::batch;
 use crate::diff::changed_keys;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::limits::UPDATE_SLOT_COOLDOWN;
-use tidegate_fleet::FleetState;
 
 /// The hold ended long ago, so that it blocks nothing.
 const HOLD_PERIOD: (Timestamp, Timestamp) = (Timestamp::from_secs(946_684_800), Timestamp::from_secs(946_684_801));

@@ -407,7 +407,8 @@ fn a_check_that_is_logged_behind_the_success_proves_nothing() {
         fleet.runner.notes(device, "r1", Succeeded, "");
         let (attributes, tags, runs, offered) = ([].into(), [].into(), Some(release_id("r0")), Some(release_id("r1")));
         let timing = Some(CheckTiming { at: after(0), interval: None });
-        let late = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing };
+        let late =
+            Sighting { report: None, product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing };
         fleet.runner.fleet_state.record_sighting(&late, after(0));
     }
     fleet.runner.settle();
@@ -588,7 +589,16 @@ fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
             let (at, runs) = (after(day * 24 * HOUR), Some(release_id(release)));
             let (device, timing) = (key("d1"), Some(CheckTiming { at, interval }));
             fleet_state.record_sighting(
-                &Sighting { product: os(), device, attributes: [].into(), tags: [].into(), runs, offered: None, timing },
+                &Sighting {
+                    report: None,
+                    product: os(),
+                    device,
+                    attributes: [].into(),
+                    tags: [].into(),
+                    runs,
+                    offered: None,
+                    timing,
+                },
                 at,
             );
         }
@@ -605,7 +615,7 @@ fn a_device_that_ignores_its_offer_becomes_regular_and_its_retries_change_no_int
         let (at, runs, offered) = (after(secs), Some(release_id("r0")), Some(release_id("r1")));
         let (device, timing) = (key("d1"), Some(CheckTiming { at, interval }));
         fleet_state.record_sighting(
-            &Sighting { product: os(), device, attributes: [].into(), tags: [].into(), runs, offered, timing },
+            &Sighting { report: None, product: os(), device, attributes: [].into(), tags: [].into(), runs, offered, timing },
             at,
         );
     }
@@ -652,6 +662,7 @@ fn the_check_that_got_a_revert_does_not_undo_it_if_its_node_is_slightly_ahead() 
         let mut runner = Runner::new();
         runner.act("r1", PUBLISH).reported(0..1, "r1", Succeeded).at(HOUR).reported(0..1, "r0", Succeeded);
         let sighting = Sighting {
+            report: None,
             product: os(),
             device: key("d0"),
             attributes: [].into(),

@@ -30,7 +30,16 @@ impl Fleet {
     fn checks(&mut self, device: usize, offered: Option<&str>) {
         let (attributes, tags) = ([("region".to_owned(), format!("r{}", device % REGIONS))].into(), [].into());
         let (runs, offered) = (Some(release_id("r0")), offered.map(release_id));
-        let check = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
+        let check = Sighting {
+            report: None,
+            product: os(),
+            device: key(&format!("d{device}")),
+            attributes,
+            tags,
+            runs,
+            offered,
+            timing: None,
+        };
         self.runner.fleet_state.record_sighting(&check, self.runner.now);
     }
 

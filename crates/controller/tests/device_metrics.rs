@@ -38,6 +38,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
             let model = if device % 10 == 0 { "rare" } else { "common" };
             let metric = ([metrics::PREFIX, name].concat(), value(device, half / 2, age).to_string());
             let sighting = Sighting {
+                report: None,
                 product: os(),
                 device: key(&format!("d{device}")),
                 attributes: [("model".to_owned(), model.to_owned()), metric].into(),
@@ -140,6 +141,7 @@ fn the_check_that_got_the_offer_is_the_baseline_also_if_the_success_is_logged_be
         let canary = runner.offered(5, "r1").pop_first().unwrap();
         let check = |runner: &mut Runner, runs: Option<&str>, value: Option<&str>| {
             let sighting = Sighting {
+                report: None,
                 product: os(),
                 device: key(&format!("d{canary}")),
                 attributes: value

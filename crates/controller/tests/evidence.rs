@@ -30,6 +30,7 @@ fn report(runner: &Runner, fleet_state: &mut FleetState, (id, device, release, k
     if is_check {
         let attributes = [("region".to_owned(), format!("r{code}"))].into();
         let sighting = Sighting {
+            report: None,
             product: os(),
             device: key(&device),
             attributes,
@@ -167,7 +168,7 @@ fn known_devices_are_listed_in_order_and_from_any_one_on() {
     let product = product();
     let listed = |last: Option<&str>, filter: &DeviceFilter| -> Vec<String> {
         let last = last.map(key);
-        let scanned = known_devices(runner.state.catalog(), &runner.fleet_state, &product, last.as_ref(), filter);
+        let scanned = known_devices(runner.state.catalog(), &runner.fleet_state, &product, last.as_ref(), (filter, runner.now));
         scanned.filter_map(|scanned| Some(scanned.device?.key.to_string())).collect()
     };
     assert_eq!(listed(None, &DeviceFilter::default()), ["a", "d0", "d1", "d2", "d3"]);
@@ -201,8 +202,16 @@ fn totals_survive_the_eviction_of_attempts() {
 fn a_reported_release_resolves_by_id_bundle_or_version() {
     let runner = Runner::with(canary("r1", Gate::default()));
     let (attributes, tags) = Default::default();
-    let sighting =
-        Sighting { product: os(), device: crate::support::key("d1"), attributes, tags, runs: None, offered: None, timing: None };
+    let sighting = Sighting {
+        report: None,
+        product: os(),
+        device: crate::support::key("d1"),
+        attributes,
+        tags,
+        runs: None,
+        offered: None,
+        timing: None,
+    };
     let found = |release, bundle, version| {
         ReleaseFinder::new(runner.state.catalog()).find(ReportedRelease { release, bundle, version }, &sighting)
     };
@@ -217,7 +226,8 @@ fn a_version_that_a_cohort_lacks_resolves_unless_it_has_several_bundles() {
     let mut runner = Runner::new();
     runner.apply(vec![Spec::Cohort(Cohort { rules: vec![of_env("lab")], ..cohort("lab") })]);
     let (attributes, tags) = ([("env".to_owned(), "lab".to_owned())].into(), Default::default());
-    let sighting = Sighting { product: os(), device: key("d1"), attributes, tags, runs: None, offered: None, timing: None };
+    let sighting =
+        Sighting { report: None, product: os(), device: key("d1"), attributes, tags, runs: None, offered: None, timing: None };
     for (name, bundle, expected) in [("copy", "b0", Some(release_id("r0"))), ("rebuild", "b1", None)] {
         let (own, bundle) = (cohort(name), crate::support::bundle(bundle).id);
         let spec = ReleaseSpec { id: release_id(name), cohort: own.id.clone(), bundle, ..release(0) };
@@ -241,8 +251,16 @@ fn a_device_that_names_a_release_of_another_cohort_runs_that_bundle_in_its_own()
         [("site-3", "r0", "r0-site-3"), ("site-39", "r0-site-3", "r0-site-39"), ("test", "r0", "r0"), ("test", "r0-site-3", "r0")]
     {
         let (attributes, device) = ([("env".to_owned(), env.to_owned())].into(), key("d1"));
-        let sighting =
-            Sighting { product: os(), device, attributes, tags: Default::default(), runs: None, offered: None, timing: None };
+        let sighting = Sighting {
+            report: None,
+            product: os(),
+            device,
+            attributes,
+            tags: Default::default(),
+            runs: None,
+            offered: None,
+            timing: None,
+        };
         let reported = ReportedRelease { release: named, ..ReportedRelease::default() };
         assert_eq!(releases.find(reported, &sighting), Some(release_id(runs)), "{env} {named}");
     }

@@ -146,6 +146,7 @@ impl Fleet {
     pub fn check(&mut self, device: usize, is_offered: bool) {
         let now = after(self.secs);
         let sighting = Sighting {
+            report: None,
             product: os(),
             device: key(&format!("d{device}")),
             attributes: (device < self.rare).then(|| ("model".to_owned(), "corgi".to_owned())).into_iter().collect(),

@@ -21,6 +21,7 @@ fn runner() -> Runner {
 fn check(runner: &Runner, runs: Option<&str>, checked_at: Option<u64>) -> (Sighting, Option<Event>) {
     let offered = (runs != Some("r1")).then(|| release_id("r1"));
     let mut sighting = Sighting {
+        report: None,
         product: os(),
         device: key("d1"),
         attributes: BTreeMap::new(),
@@ -59,6 +60,7 @@ fn a_check_that_is_logged_behind_a_later_success_does_not_undo_it() {
 /// The check of a device that gets its first offer, four seconds after the start.
 fn offer(device: &str, runs: &str) -> Sighting {
     Sighting {
+        report: None,
         product: os(),
         device: key(device),
         attributes: BTreeMap::new(),

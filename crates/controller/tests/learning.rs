@@ -30,6 +30,7 @@ impl Fleet {
 
     fn checks(&mut self, device: usize, runs: &str, offered: Option<&str>, attributes: &[(&str, &str)]) {
         let sighting = Sighting {
+            report: None,
             product: os(),
             device: key(&format!("d{device}")),
             attributes: attributes.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),

@@ -6,6 +6,7 @@ mod contact;
 mod continuous;
 mod crashes;
 mod device_metrics;
+mod device_record;
 mod domains;
 mod evidence;
 mod fixed_point;

@@ -14,7 +14,16 @@ use crate::support::{Runner, canary, device, event, key, os, product, release_id
 
 fn sighting(device: &str, attributes: &[(&str, &str)]) -> Sighting {
     let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    Sighting { product: os(), device: key(device), attributes, tags: [].into(), runs: None, offered: None, timing: None }
+    Sighting {
+        report: None,
+        product: os(),
+        device: key(device),
+        attributes,
+        tags: [].into(),
+        runs: None,
+        offered: None,
+        timing: None,
+    }
 }
 
 /// A rollout with an adaptive gate, in a fleet that is too large for a scan.
@@ -70,7 +79,8 @@ fn a_rare_value_is_found_without_a_scan() {
     let search = |fleet_state: &FleetState, last: Option<&str>, attributes: &[(&str, &str)]| {
         let (last, filter) =
             (last.map(key), DeviceFilter { attributes: sighting("d", attributes).attributes, ..Default::default() });
-        let read: Vec<_> = known_devices(runner.state.catalog(), fleet_state, &product, last.as_ref(), &filter).collect();
+        let read: Vec<_> =
+            known_devices(runner.state.catalog(), fleet_state, &product, last.as_ref(), (&filter, runner.now)).collect();
         (read.len(), read.into_iter().filter_map(|read| Some(read.device?.key.to_string())).collect::<Vec<_>>().join(" "))
     };
     for fleet_state in [&runner.fleet_state, &restored(&runner.fleet_state)] {

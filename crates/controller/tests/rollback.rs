@@ -63,7 +63,16 @@ fn next(runner: &Runner, runs: &str, attributes: &[(&str, &str)]) -> String {
 fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>) {
     let (attributes, tags) = Default::default();
     let (runs, offered) = (Some(release_id(runs)), offered.map(release_id));
-    let sighting = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
+    let sighting = Sighting {
+        report: None,
+        product: os(),
+        device: key(&format!("d{device}")),
+        attributes,
+        tags,
+        runs,
+        offered,
+        timing: None,
+    };
     runner.fleet_state.record_sighting(&sighting, runner.now);
 }
 
@@ -362,8 +371,16 @@ fn a_device_that_an_installation_has_broken_is_held_so_that_clearing_it_reaches_
         let names_it = |runner: &mut Runner| {
             let attributes = [(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into();
             let (runs, offered) = (Some(release_id("r1")), Some(release_id("r2")));
-            let sighting =
-                Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered, timing: None };
+            let sighting = Sighting {
+                report: None,
+                product: os(),
+                device: key("d1"),
+                attributes,
+                tags: [].into(),
+                runs,
+                offered,
+                timing: None,
+            };
             runner.fleet_state.record_sighting(&sighting, runner.now);
             runner.settle();
         };
@@ -472,7 +489,16 @@ fn a_device_that_the_first_target_has_silenced_stays_silent_for_the_second() {
 fn a_failed_repair_is_held_until_it_is_cleared() {
     let (mut runner, broken) = (completed(), [(UNHEALTHY_ATTRIBUTE, "r2")]);
     let (attributes, runs) = ([(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into(), Some(release_id("r1")));
-    let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered: None, timing: None };
+    let sighting = Sighting {
+        report: None,
+        product: os(),
+        device: key("d1"),
+        attributes,
+        tags: [].into(),
+        runs,
+        offered: None,
+        timing: None,
+    };
     runner.fleet_state.record_sighting(&sighting, runner.now);
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");
@@ -593,7 +619,8 @@ fn a_device_that_has_refused_is_awaited_while_it_queues_for_a_slot() {
     runner.at(60).reports(0, "r1", Failed, "DOWNGRADE_REFUSED");
     let attributes = [(tidegate_model::update_slots::QUEUED_ATTRIBUTE.to_owned(), "stable".to_owned())].into();
     let (runs, tags) = (Some(release_id("r2")), Default::default());
-    let sighting = Sighting { product: os(), device: key("d0"), attributes, tags, runs, offered: None, timing: None };
+    let sighting =
+        Sighting { report: None, product: os(), device: key("d0"), attributes, tags, runs, offered: None, timing: None };
     runner.fleet_state.record_sighting(&sighting, runner.now);
     assert_eq!(progress(&runner, "r2"), "QUEUED 1");
 }

@@ -101,8 +101,16 @@ fn a_roster_of_the_longest_keys_grows_in_steps_that_fit_into_a_log_entry() {
     for number in 0..3_000 {
         let (attributes, tags, runs, offered, timing) = Default::default();
         let device = crate::support::key(&format!("{number:0256}"));
-        let sighting =
-            tidegate_fleet::Sighting { product: crate::support::os(), device, attributes, tags, runs, offered, timing };
+        let sighting = tidegate_fleet::Sighting {
+            report: None,
+            product: crate::support::os(),
+            device,
+            attributes,
+            tags,
+            runs,
+            offered,
+            timing,
+        };
         runner.fleet_state.record_sighting(&sighting, runner.now);
     }
     runner.settle();

@@ -29,6 +29,7 @@ fn queued(limit: &str) -> Runner {
 
 fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>, attribute: Option<(&str, &str)>) {
     let sighting = Sighting {
+        report: None,
         product: os(),
         device: key(&format!("d{device}")),
         attributes: attribute.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),

@@ -7,6 +7,7 @@ pub mod action;
 mod deployment;
 pub mod fallback;
 mod feedback;
+mod messages;
 pub(crate) mod not_undone;
 mod phase;
 mod request;

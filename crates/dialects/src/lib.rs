@@ -17,6 +17,7 @@ pub mod mender;
 pub mod omaha;
 pub mod openfeature;
 mod path;
+pub mod question;
 mod route;
 pub mod tauri;
 mod version;

@@ -330,7 +330,13 @@ mod tests {
         let check_all = |now| {
             for device in (0..100).map(|number| format!("d{number}")) {
                 let request = Request { product: "os", device: Some(&device), version: Some("1.0.0"), ..Request::default() };
-                reports.sightings.record(&catalog, &request, tidegate_gateway::CheckOutcome::Idle, &DeviceToken::default(), now);
+                reports.sightings.record(
+                    &catalog,
+                    (&request, None),
+                    tidegate_gateway::CheckOutcome::Idle,
+                    &DeviceToken::default(),
+                    now,
+                );
             }
         };
         let at = |minute: i64| Timestamp::from_secs(minute * 60);

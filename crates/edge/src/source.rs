@@ -96,12 +96,12 @@ impl SnapshotSource for Source {
     fn record_sighting(
         &self,
         catalog: &Catalog,
-        request: &Request<'_>,
+        check: (&Request<'_>, Option<tidegate_model::Updater>),
         outcome: CheckOutcome<'_>,
         token: &DeviceToken,
         at: Timestamp,
     ) {
-        self.0.reports.sightings.record(catalog, request, outcome, token, at);
+        self.0.reports.sightings.record(catalog, check, outcome, token, at);
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {

@@ -107,6 +107,17 @@ pub fn decide_under<'s>(
     answer(snapshot, request, &query, premises, now, &mut Tracer(None))
 }
 
+/// As [`decide_under`], and records every step and candidate in `trace`.
+pub fn trace_under<'s>(
+    snapshot: &'s Snapshot,
+    request: &Request<'_>,
+    (query, premises): (Query<'_>, Premises),
+    now: Timestamp,
+    trace: &mut dyn TraceSink<'s>,
+) -> Decision<'s> {
+    answer(snapshot, request, &query, premises, now, &mut Tracer(Some(trace)))
+}
+
 /// The result of the steps, without the fields that all decisions share.
 #[derive(Clone, Copy)]
 struct Answer<'s> {

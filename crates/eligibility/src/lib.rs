@@ -57,6 +57,6 @@ pub use trace::{Entry, Field, PositionedBy, TraceSink};
 pub use version::is_newer;
 pub use window::{window_error, window_is_readable};
 pub use {
-    compiled::deadline, decide::decide_under, decide::hardware_of, decide::next_check::check_in_window, premises::Premises,
-    window::window_open_from,
+    compiled::deadline, decide::decide_under, decide::hardware_of, decide::next_check::check_in_window, decide::trace_under,
+    premises::Premises, window::window_open_from,
 };

@@ -234,9 +234,22 @@ fn record_issuer(sighting: &mut Sighting, is_proven: bool) {
     attributes.insert(ISSUER_ATTRIBUTE.to_owned(), issuer);
 }
 
-fn without_token(sighting: Sighting) -> wire::Sighting {
-    let Sighting { product, device, mut attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
-        sighting;
+pub(crate) fn without_token(sighting: Sighting) -> wire::Sighting {
+    let Sighting {
+        product,
+        device,
+        mut attributes,
+        tags,
+        release,
+        bundle,
+        version,
+        offered,
+        checked_at_ms,
+        protocol,
+        security_epoch,
+        group,
+        authorization: _,
+    } = sighting;
     let check_interval_ms = attributes.remove(tidegate_model::cadence::INTERVAL_ATTRIBUTE).and_then(|ms| ms.parse().ok());
     let keeps_changing = attributes.remove(tidegate_model::cadence::CHANGING_ATTRIBUTE).is_some();
     attributes.remove(BOOT_ATTRIBUTE);
@@ -252,5 +265,8 @@ fn without_token(sighting: Sighting) -> wire::Sighting {
         checked_at_ms,
         check_interval_ms,
         keeps_changing,
+        protocol,
+        security_epoch,
+        group,
     }
 }

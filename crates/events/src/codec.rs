@@ -17,7 +17,7 @@ use tidegate_proto::storage::v1::event_state_record::Kind;
 use crate::convert::read_event;
 use crate::field_codec::{
     attempt_in, attempt_out, checks_in, checks_out, describe, device_checks, history_in, history_out, moment_in, moment_out,
-    release_in, release_out,
+    release_in, release_out, report_in, report_out,
 };
 use crate::limits::IDS_PER_RECORD;
 use crate::log_state::LogState;
@@ -150,6 +150,7 @@ fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
         device: sighting.device.to_string(),
         attributes: sighting.attributes.into_iter().map(|(name, value)| storage::Fact { name, value }).collect(),
         tags: sighting.tags.into_iter().collect(),
+        report: sighting.report.map(|report| report_out(&report, false)),
         runs: release_out(sighting.runs.as_ref()),
         offered: release_out(sighting.offered.as_ref()),
         ..storage::SeenDevice::default()
@@ -162,6 +163,7 @@ fn sighting_in((seen, timing): (storage::SeenDevice, Option<CheckTiming>)) -> Re
         device: device_in(&seen.device)?,
         attributes: seen.attributes.into_iter().map(|fact| (fact.name, fact.value)).collect(),
         tags: seen.tags.into_iter().collect(),
+        report: seen.report.map(report_in),
         runs: release_in(&seen.runs)?,
         offered: release_in(&seen.offered)?,
         timing,
@@ -455,6 +457,7 @@ fn seen_out(product: &ProductId, device: &DeviceKey, seen: &Seen) -> storage::Se
         at_ms: seen.at.as_millis(),
         attributes: attributes.collect(),
         tags: seen.facts.tags().map(str::to_owned).collect(),
+        report: seen.report.as_ref().map(|report| report_out(report, seen.is_report_outdated)),
         runs: release_out(seen.runs.as_ref()),
         offered: release_out(seen.offered.as_ref()),
         offered_at_ms: seen.offered_at.map(Timestamp::as_millis),
@@ -467,6 +470,8 @@ fn seen_in(stored: &storage::SeenDevice, extension: storage::EventStateExtension
     let attributes = stored.attributes.iter().map(|fact| (fact.name.as_str(), fact.value.as_str()));
     let facts = SeenFacts::new(attributes, BTreeSet::from_iter(stored.tags.iter().map(String::as_str)));
     let seen = Seen {
+        report: stored.report.clone().map(|report| report_in(report).into()),
+        is_report_outdated: stored.report.as_ref().is_some_and(|report| report.is_outdated),
         runs: release_in(&stored.runs)?,
         offered: release_in(&stored.offered)?,
         offered_at: stored.offered_at_ms.map(Timestamp::from_millis),

@@ -1,9 +1,10 @@
 //! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
 use tidegate_controller::{CellProgress, Progress, StageProgress};
+use tidegate_fleet::Report;
 use tidegate_fleet::{CheckTiming, Event, EventKind, FailurePhase, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_gateway::event_rules;
-use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Span, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Span, Timestamp, Updater};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
@@ -131,6 +132,12 @@ impl<'a> SightingReader<'a> {
             device: DeviceKey::new(&sighting.device).ok()?,
             attributes: sighting.attributes,
             tags: sighting.tags.into_iter().collect(),
+            report: Some(Report {
+                security_epoch: sighting.security_epoch,
+                group: sighting.group.and_then(|group| group.try_into().ok()),
+                updater: Updater::parse(&sighting.protocol),
+                ..Report::default()
+            }),
             runs: None,
             offered: ReleaseId::new(&sighting.offered).ok(),
             timing: checked_at.map(|at| CheckTiming { at, interval }),

@@ -51,6 +51,7 @@ pub struct Events {
     pub(crate) monitor: Monitor,
     pub(crate) outages: Outages,
     pub(crate) controller: SharedController,
+    pub(crate) censuses: crate::censuses::Censuses,
     pub(crate) recent_waits: Mutex<RecentWaits>,
     /// Waits to be forwarded to the leader.
     pub(crate) outgoing: mpsc::Sender<Outgoing>,

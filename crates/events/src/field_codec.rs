@@ -1,12 +1,31 @@
 //! Encodes and decodes the parts of devices and attempts that the event log and the fleet store have in common.
 
+use tidegate_fleet::Report;
 use tidegate_fleet::rows::{Attempt, Moment, Outcome};
 use tidegate_fleet::{Checks, Ending};
 use tidegate_fleet::{History, MetricSeries, Metrics, Sample, Skip};
 use tidegate_model::cadence::Cadence;
-use tidegate_model::{Invalid, ReleaseId, Span, Timestamp};
+use tidegate_model::{Invalid, ReleaseId, Span, Timestamp, Updater};
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_proto::storage::v1 as storage;
+
+pub(crate) fn report_out(report: &Report, is_outdated: bool) -> storage::DeviceReport {
+    let Report { release, bundle, version, security_epoch, group, updater } = report.clone();
+    let protocol = updater.map(|it| it.as_str().to_owned()).unwrap_or_default();
+    storage::DeviceReport { release, bundle, version, protocol, security_epoch, group: group.map(u32::from), is_outdated }
+}
+
+pub(crate) fn report_in(stored: storage::DeviceReport) -> Report {
+    let storage::DeviceReport { release, bundle, version, protocol, security_epoch, group, is_outdated: _ } = stored;
+    Report {
+        release,
+        bundle,
+        version,
+        security_epoch,
+        group: group.and_then(|it| it.try_into().ok()),
+        updater: Updater::parse(&protocol),
+    }
+}
 
 pub(crate) fn checks_out(Checks { last_at, cadence }: Checks) -> storage::DeviceChecks {
     device_checks(Some(last_at), Some(cadence.interval), cadence.gaps)

@@ -226,3 +226,13 @@ pub const STORE_COPY_RECORD_BYTES: usize = 256 * 1024;
 pub const CLONE_WATCHES_MAX: usize = 100_000;
 /// Cloned device keys that are listed for each product. Further ones replace them.
 pub const CLONE_REGISTERS_PER_PRODUCT: u64 = 16;
+/// The least time between two updates of the counters of devices. A query counts the changes since the last one itself.
+pub const CENSUS_INTERVAL: Duration = Duration::from_secs(2);
+/// An update is followed by this multiple of its duration at rest, so under heavy load the counters are older.
+pub const CENSUS_IDLE_FACTOR: u32 = 30;
+/// The same until all products have been counted once.
+pub const CENSUS_FIRST_IDLE_FACTOR: u32 = 1;
+/// Rows that an update reads of one product. The rest follows in the next.
+pub const CENSUS_STEP_ROWS: u64 = 65_536;
+/// Rows that a query reads. If it needs more, it returns the last counters with their time.
+pub const CENSUS_QUERY_ROWS: u64 = 16_384;

@@ -6,6 +6,7 @@ use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
 use tidegate_fleet::{Attribution, Event, EventKind, FleetState};
 use tidegate_machine::State;
+use tidegate_machine::settings::SAFE_DEFAULTS;
 use tidegate_model::{Catalog, RolloutState, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
@@ -46,6 +47,8 @@ struct Draft<'a> {
     unnamed: UnnamedReleases,
     attributions: Vec<Attribution>,
     bytes: usize,
+    /// Whether all nodes read the reports of sightings.
+    has_reports: bool,
     waiters: Waiters<RpcRejection>,
     /// Events inferred for devices that checked with a different release than they last reported.
     inferred: Vec<Event>,
@@ -65,6 +68,7 @@ impl<'a> Draft<'a> {
             unnamed: UnnamedReleases::default(),
             attributions: Vec::new(),
             bytes: 0,
+            has_reports: state.settings().cluster_version >= SAFE_DEFAULTS,
             waiters: Waiters::new(),
             inferred: Vec::new(),
         }
@@ -92,6 +96,8 @@ impl<'a> Draft<'a> {
             self.entry.events.push(storage::TakenInEvent { event: Some(event), about });
         }
         for mut timed in sightings_in(evidence.sightings, self.catalog, self.at) {
+            // An older node would not read it, and its fleet state would differ.
+            timed.sighting.report.take_if(|_| !self.has_reports);
             let Some(News { inferred }) = self.news.assess(&mut timed) else { continue };
             let TimedSighting { mut sighting, checked_at, keeps_changing } = timed;
             if !budget.admit(&mut sighting) {

@@ -11,7 +11,9 @@ use tidegate_fleet::tables::{Garbage, IdHash, IndexKey, OpenAttempt, Phase, Regi
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
-use crate::field_codec::{attempt_in, attempt_out, checks_in, checks_out, history_in, history_out, release_in, release_out};
+use crate::field_codec::{
+    attempt_in, attempt_out, checks_in, checks_out, history_in, history_out, release_in, release_out, report_in, report_out,
+};
 use crate::row_cache::Caching;
 
 /// Bytes of a key before the row's own.
@@ -103,6 +105,8 @@ struct StoredDevice {
     checks: Option<storage::DeviceChecks>,
     #[prost(message, optional, tag = 9)]
     history: Option<storage::DeviceHistory>,
+    #[prost(message, optional, tag = 10)]
+    report: Option<storage::DeviceReport>,
 }
 
 #[derive(prost::Message)]
@@ -138,7 +142,20 @@ impl Row for Arc<Seen> {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, history, open_attempts, is_offer_open } = &**self;
+        let Seen {
+            at,
+            facts,
+            report,
+            is_report_outdated,
+            runs,
+            offered,
+            offered_at,
+            crashed_at,
+            checks,
+            history,
+            open_attempts,
+            is_offer_open,
+        } = &**self;
         let open_out = |open: &OpenAttempt| StoredOpenAttempt {
             release: open.release.to_string(),
             table: open.table.0,
@@ -159,6 +176,7 @@ impl Row for Arc<Seen> {
             is_offer_open: *is_offer_open,
             checks: checks.map(checks_out),
             history: history_out(history),
+            report: report.as_ref().map(|report| report_out(report, *is_report_outdated)),
         };
         [&device.encode_length_delimited_to_vec()[..], facts.as_bytes()].concat()
     }
@@ -188,6 +206,8 @@ impl Row for Arc<Seen> {
             is_offer_open: device.is_offer_open,
             checks: device.checks.and_then(checks_in),
             history: history_in(device.history),
+            is_report_outdated: device.report.as_ref().is_some_and(|report| report.is_outdated),
+            report: device.report.map(|report| report_in(report).into()),
         }))
     }
 }

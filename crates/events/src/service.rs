@@ -23,8 +23,8 @@ use crate::outage_record::Outages;
 use crate::records::Records;
 use crate::store_transfer::{self, Wanted};
 use crate::{
-    admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, monitoring,
-    outages, peer_requests, propose, retention, scrub, status, usage, verification,
+    admission, archive, backfill, compaction, control_loop, counting, discards, expiry, forward, handover, indexing, members,
+    monitoring, outages, peer_requests, propose, retention, scrub, status, usage, verification,
 };
 
 /// The directory of the event log, within a node's data directory.
@@ -108,6 +108,7 @@ impl EventsBuilder {
             discards,
             shed: Default::default(),
             controller,
+            censuses: Default::default(),
             recent_waits: Default::default(),
             outgoing,
             incoming,
@@ -140,6 +141,7 @@ impl EventsBuilder {
         tasks.spawn("monitoring", monitoring::run(handle()));
         tasks.spawn("rollout waits", status::refresh_waits(handle()));
         tasks.spawn("event log keep-alive", outages::keep_alive(handle()));
+        tasks.spawn("census", restart_with_fleet_state(handle(), counting::run));
         tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));

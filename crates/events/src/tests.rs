@@ -60,6 +60,7 @@ fn evidence(events: u32) -> FleetState {
     let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("seen").unwrap());
     fleet_state.record_sighting(
         &Sighting {
+            report: None,
             product,
             device,
             attributes,
@@ -176,6 +177,7 @@ fn sample_entry() -> storage::EventLogEntry {
         storage::Attribution { release: "r1".to_owned(), cohort: "stable".to_owned(), bundle: "b1".to_owned(), stage: Some(2) };
     let fact = storage::Fact { name: "region".to_owned(), value: "eu".to_owned() };
     let seen = storage::SeenDevice {
+        report: None,
         product: "os".to_owned(),
         device: "d9".to_owned(),
         at_ms: 0,
@@ -388,6 +390,38 @@ fn failure_phases_and_attempts_that_were_not_undone_are_read() {
 }
 
 #[test]
+fn what_devices_report_verbatim_is_read() {
+    let report = tidegate_fleet::Report {
+        version: "0.9-factory".to_owned(),
+        security_epoch: Some(2),
+        group: Some(5),
+        updater: Some(tidegate_model::Updater::Mender),
+        ..Default::default()
+    };
+    let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
+    let (attributes, tags, runs, offered, timing) = Default::default();
+    let sighting = Sighting { product, device, attributes, tags, runs, offered, timing, report: Some(report.clone()) };
+    let stored = frozen("event-state-reports-v1.bin", || {
+        let mut fleet_state = FleetState::new();
+        fleet_state.record_sighting(&sighting, at(1));
+        records(&fleet_state)
+    });
+    let (fleet_state, _) = read(stored, CLUSTER).unwrap();
+    assert_eq!(fleet_state.device(&sighting.product, &sighting.device).unwrap().report.as_deref(), Some(&report));
+
+    let (mut entry, mut extension) = (codec::new_entry(at(1)), storage::EventEntryExtension::default());
+    codec::add_sighting(&mut entry, &mut extension, sighting);
+    let finding =
+        storage::ReportedFinding { product: "os".to_owned(), cause: "DEVICES_UNHEALTHY".to_owned(), ..Default::default() };
+    entry.webhooks.push(storage::WebhookState { id: "ops".to_owned(), findings: vec![finding], ..Default::default() });
+    let register = storage::DdiDevice { reserved_action_id: 32_000_000, ..storage::DdiDevice::default() };
+    let stored = frozen("event-entries-reports-v1.bin", || vec![entry.encode_to_vec(), register.encode_to_vec()]);
+    assert_eq!(codec::decode_entry(&stored[0]).unwrap().sightings[0].report, Some(report));
+    assert_eq!(storage::EventLogEntry::decode(&stored[0][..]), Ok(entry));
+    assert_eq!(storage::DdiDevice::decode(&stored[1][..]), Ok(register));
+}
+
+#[test]
 fn removals_and_erasures_of_the_second_format_are_read() {
     let removal = |product: &str, devices: &[&str]| storage::Removal {
         product: product.to_owned(),
@@ -476,7 +510,8 @@ fn the_checks_of_devices_are_read_from_entries_and_snapshots() {
         [None, Some(CheckTiming { at: at(98), interval: None }), Some(CheckTiming { at: at(99), interval: Some(minute) })];
     for (number, timing) in timings.into_iter().enumerate() {
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new(&format!("d{number}")).unwrap());
-        let sighting = Sighting { product, device, attributes: [].into(), tags: [].into(), runs: None, offered: None, timing };
+        let sighting =
+            Sighting { report: None, product, device, attributes: [].into(), tags: [].into(), runs: None, offered: None, timing };
         codec::add_sighting(&mut entry, &mut extension, sighting);
     }
     let (entries, records) =
@@ -502,8 +537,16 @@ fn a_late_check_undoes_a_success_only_in_entries_that_older_nodes_apply_too() {
         let (mut entry, mut extension) = (codec::new_entry(at(101)), storage::EventEntryExtension::default());
         extension.orders_checks = orders_checks;
         let (product, device, timing) = (product.clone(), device.clone(), Some(CheckTiming { at: at(99), interval: None }));
-        let sighting =
-            Sighting { product, device, attributes: [].into(), tags: [].into(), runs: Some(old.clone()), offered: None, timing };
+        let sighting = Sighting {
+            report: None,
+            product,
+            device,
+            attributes: [].into(),
+            tags: [].into(),
+            runs: Some(old.clone()),
+            offered: None,
+            timing,
+        };
         codec::add_sighting(&mut entry, &mut extension, sighting);
         codec::extended(&entry, &extension)
     };

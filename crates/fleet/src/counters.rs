@@ -15,12 +15,12 @@ use crate::index::Frequencies;
 use crate::pack::{Pack, pack_as, pack_fields};
 use crate::seen::Phase;
 use crate::spans::Spans;
+use crate::state::ProductRows;
+use crate::sum::Sum;
 use crate::tables::{Stored, TableId, Tables};
 use crate::tally::{Group, State, Tally};
 use crate::totals::Totals;
-use crate::usage::Sum;
 use crate::version_counts::VersionCounts;
-use crate::writes::ProductRows;
 use crate::{FleetState, ReleaseAttempts};
 
 pack_fields!(FleetState {
@@ -40,7 +40,7 @@ pack_fields!(FleetState {
 });
 pack_fields!(SeenIds { counts, deleted, today; days });
 pack_fields!(Tables { last; devices, attempts, registers, index, changes, version, lineage });
-pack_fields!(ProductRows { table, totals, frequencies, intervals, offers, queued });
+pack_fields!(ProductRows { table, totals, frequencies, intervals, offers, queued; device_writes });
 pack_fields!(ReleaseAttempts {
     product,
     bundle,

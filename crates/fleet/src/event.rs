@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 
+use crate::Report;
+
 /// What a device reported about itself in a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
@@ -15,12 +17,26 @@ pub struct Sighting {
     pub attributes: BTreeMap<String, String>,
     /// Reported tags; ignored for a registered device.
     pub tags: BTreeSet<String>,
-    /// The installed release, if reported.
+    /// What it said about its software; absent in older stored formats, and if the check may predate a later report.
+    pub report: Option<Report>,
+    /// The release that it named. With a `report` that has a name, `None` is software without a release.
     pub runs: Option<ReleaseId>,
     /// The release that it was offered, if it was.
     pub offered: Option<ReleaseId>,
     /// Absent if the check is no evidence of contact, as in a rollout test or from an old edge.
     pub timing: Option<CheckTiming>,
+}
+
+impl Sighting {
+    /// Whether it names software that has no release.
+    pub fn names_unreleased(&self) -> bool {
+        self.runs.is_none() && self.report.as_ref().and_then(Report::name).is_some()
+    }
+
+    /// Makes it say nothing about the installed software.
+    pub(crate) fn forget_software(&mut self) {
+        (self.runs, self.report) = (None, None);
+    }
 }
 
 /// When a check was made.

@@ -4,13 +4,12 @@
 //! index is local to a node. It has every device with a value that is not common, and may have others.
 
 use imbl::OrdMap;
-use tidegate_model::{DeviceKey, ProductId};
+use tidegate_model::DeviceKey;
 
-use crate::FleetState;
-use crate::digest::hash;
 use crate::facts::SeenFacts;
 use crate::layered::{Layered, TableId};
 use crate::limits::{INDEX_COMMON_DEVICES, INDEX_NAMES_MAX, INDEX_VALUES_MAX};
+use crate::row_hash::hash;
 
 /// The hash of a name and a value, and a device that has them.
 pub type IndexKey = (u64, DeviceKey);
@@ -18,8 +17,8 @@ pub type IndexKey = (u64, DeviceKey);
 /// An attribute with its value, or a tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Term {
-    name: u64,
-    value: u64,
+    pub(crate) name: u64,
+    pub(crate) value: u64,
 }
 
 impl Term {
@@ -44,11 +43,11 @@ impl Term {
 pub(crate) struct Frequencies(pub(crate) OrdMap<u64, OrdMap<u64, u32>>);
 
 impl Frequencies {
-    fn get(&self, term: Term) -> Option<u32> {
+    pub(crate) fn get(&self, term: Term) -> Option<u32> {
         self.0.get(&term.name)?.get(&term.value).copied()
     }
 
-    fn is_common(&self, term: Term) -> bool {
+    pub(crate) fn is_common(&self, term: Term) -> bool {
         self.get(term) == Some(INDEX_COMMON_DEVICES)
     }
 
@@ -98,34 +97,12 @@ impl Frequencies {
 
 /// The hash of an attribute's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Name(u64);
+pub struct Name(pub(crate) u64);
 
 impl Name {
     /// Hashes a name.
     pub fn of(name: &str) -> Self {
         Self(hash(&name))
-    }
-}
-
-impl FleetState {
-    /// The attributes that a product's devices report, each with the number of its values.
-    pub fn attribute_names(&self, product: &ProductId) -> impl Iterator<Item = (Name, usize)> {
-        let names = self.products.get(product).into_iter().flat_map(|product| &product.frequencies.0);
-        names.filter(|(name, _)| **name != Term::tag("").name).map(|(name, values)| (Name(*name), values.len()))
-    }
-
-    /// The devices from `first` on that may have reported the rarest of `terms`, in key order. `None` if all of them are common.
-    pub fn devices_with<'a>(
-        &'a self,
-        product: &ProductId,
-        terms: impl Iterator<Item = Term>,
-        first: Option<DeviceKey>,
-    ) -> Option<impl Iterator<Item = DeviceKey> + 'a> {
-        let product = self.products.get(product)?;
-        let frequencies = &product.frequencies;
-        let term = terms.filter(|term| !frequencies.is_common(*term)).min_by_key(|term| frequencies.get(*term))?;
-        let rows = self.tables.index.range(product.table, Some((term.value, first.unwrap_or_else(min_key))));
-        Some(rows.map_while(move |((value, key), ())| (value == term.value).then_some(key)))
     }
 }
 

@@ -10,7 +10,7 @@ use crate::attempt::Attempt;
 use crate::event::{Event, EventKind, Sighting};
 use crate::facts::VERSION_ATTRIBUTE;
 use crate::limits::{CHECK_MARGINS_PER_BAKE, OFFER_CLOCK_SKEW, PERIOD_DEFAULT, SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
-use crate::{Attribution, FleetState, Seen};
+use crate::{Attribution, FleetState, Report, Seen};
 
 /// A check that is about to be recorded.
 struct Check<'a> {
@@ -34,22 +34,40 @@ impl FleetState {
         checked_at: Option<Timestamp>,
         at: Timestamp,
     ) -> Option<Event> {
-        let check = Check { catalog, sighting, checked_at, at };
-        let seen = sighting.runs.as_ref().and_then(|_| self.device(&sighting.product, &sighting.device));
-        if let Some(seen) = seen.filter(|seen| self.predates_installation(seen, sighting, checked_at)) {
-            if self.attempt_to_correct(&seen, sighting).is_none() {
-                sighting.runs = None;
+        let names_software = sighting.runs.is_some() || sighting.names_unreleased();
+        let seen = names_software.then(|| self.device(&sighting.product, &sighting.device)).flatten();
+        if let Some(seen) = seen.as_ref().filter(|seen| self.predates_installation(seen, sighting, checked_at)) {
+            if self.attempt_to_correct(seen, sighting).is_none() {
+                sighting.forget_software();
             }
             return None;
         }
+        // Once a check has named the installed release, the device has restarted into it, and a later check is the truth.
+        let has_restarted = seen.as_ref().is_some_and(|seen| {
+            seen.report.as_deref().and_then(Report::name).is_some()
+                && !seen.is_report_outdated
+                && checked_at > Some(seen.checked_at())
+        });
+        if let Some(seen) = seen.filter(|seen| sighting.names_unreleased() && seen.runs.is_some()) {
+            let check = Check { catalog, sighting, checked_at, at };
+            if is_spelling(&seen, &check) {
+                sighting.runs.clone_from(&seen.runs);
+            } else if !has_restarted && self.may_await_restart(&seen, &check) {
+                sighting.forget_software();
+                return None;
+            }
+        }
+        let check = Check { catalog, sighting, checked_at, at };
         if let Some(fallback) = self.implied_fallback(&check) {
             return Some(fallback);
         }
         let Some((release, attempt, installed_at)) = self.contradicted_success(&check) else {
-            return self.implied_success(&check);
+            return self.implied_success(&check).or_else(|| self.implied_return(&check));
         };
         if !check.is_after(&release, installed_at) {
-            sighting.runs = None;
+            if !has_restarted {
+                sighting.forget_software();
+            }
             return None;
         }
         let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
@@ -71,11 +89,30 @@ impl FleetState {
 
     /// Whether the check names another release than the one that the device has reported as installed since.
     pub(crate) fn predates_installation(&self, seen: &Seen, sighting: &Sighting, checked_at: Option<Timestamp>) -> bool {
-        let installed =
-            checked_at.and(sighting.runs.as_ref()).and_then(|named| seen.runs.as_ref().filter(|known| *known != named));
+        let names_other = sighting.names_unreleased() || sighting.runs.is_some() && sighting.runs != seen.runs;
+        let installed = seen.runs.as_ref().filter(|_| names_other && checked_at.is_some());
         let installed_at = installed.and_then(|release| self.attempt(release, &sighting.device)?.healthy_since());
         let skew = if sighting.offered == seen.runs { OFFER_CLOCK_SKEW } else { Span::ZERO };
         checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at.plus(skew))
+    }
+
+    /// Whether the device has only just reported a success. Some updaters do that before they restart.
+    fn may_await_restart(&self, seen: &Seen, check: &Check<'_>) -> bool {
+        let installed_at = |release| self.attempt(release, &check.sighting.device)?.healthy_since();
+        seen.runs.as_ref().is_some_and(|runs| installed_at(runs).is_some_and(|at| !check.is_after(runs, at)))
+    }
+
+    /// A device that took an offer without reporting, and names its previous release again, has rolled back. No gate may have watched it.
+    fn implied_return(&self, check: &Check<'_>) -> Option<Event> {
+        let Sighting { product, device, runs, offered, .. } = check.sighting;
+        // Otherwise an operator has sent it back.
+        let left = offered.as_ref().filter(|_| runs.is_some() && check.checked_at.is_some())?;
+        let seen = self.device(product, device).filter(|seen| seen.runs == *offered && seen.offered == *offered)?;
+        let has_returned = seen.history.previous == *runs && check.is_after(left, seen.history.updated_at?);
+        let message = "it checked in with this release, and then with its previous one".to_owned();
+        let prefix = format!("returned/{}", seen.history.updated_at?.as_millis());
+        (has_returned && self.attempt(left, device).is_none())
+            .then(|| check.event(left, None, (&prefix, EventKind::RolledBackLocally), message))
     }
 
     /// The newest release that the device has installed successfully and has left for an older one, unless it was sent back.
@@ -151,6 +188,22 @@ impl FleetState {
         }
         let message = "it reported no success, but checked in with this release".to_owned();
         Some(check.event(runs, attempt, ("arrived", EventKind::Succeeded), message))
+    }
+}
+
+/// Whether a name without a release is how the device spells the release that it has installed, such as `2.0.0.1234` for 2.0.0. That is
+/// the first new name after its report of success, unless that is a lower version.
+fn is_spelling(seen: &Seen, Check { catalog, sighting, .. }: &Check<'_>) -> bool {
+    let Some(name) = sighting.report.as_ref().and_then(Report::name) else { return false };
+    let version = seen.runs.as_ref().and_then(|runs| version_of(catalog, &catalog.releases().get(runs)?.body));
+    let is_lower = || {
+        let scheme = catalog.products().get(&sighting.product)?.body.scheme();
+        Some(scheme.read(name)?.is_below(&scheme.version(version?.as_str())?))
+    };
+    match seen.report.as_deref().and_then(Report::name) {
+        Some(earlier) if !seen.is_report_outdated => name == earlier,
+        Some(earlier) => name != earlier && is_lower() != Some(true),
+        None => version.is_some_and(|version| name.starts_with(version.as_str())) && is_lower() != Some(true),
     }
 }
 

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::FleetState;
+use crate::census::{Condition, Signs};
 use crate::facts::VERSION_ATTRIBUTE;
 use crate::index::Term;
 use crate::known::{Known, Loaded, has_few_records, records};
+use crate::{FleetState, Software};
 
 /// A registered device, or one that was seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +57,8 @@ pub struct DeviceFilter {
     pub tags: BTreeSet<String>,
     /// This release.
     pub runs: Option<ReleaseId>,
+    /// This condition.
+    pub condition: Option<Condition>,
 }
 
 impl DeviceFilter {
@@ -66,7 +69,7 @@ impl DeviceFilter {
     }
 
     /// Whether a device in `cohort` meets all conditions.
-    pub fn admits(&self, known: &Known<'_>, cohort: Option<&CohortId>) -> bool {
+    pub fn admits(&self, known: &Known<'_>, cohort: Option<&CohortId>, condition: impl FnOnce() -> Condition) -> bool {
         let has = |(name, value): (&String, &String)| match name.as_str() {
             "cohort" => cohort.is_some_and(|cohort| cohort.as_str() == value),
             name => known.attribute(name) == Some(value),
@@ -75,6 +78,7 @@ impl DeviceFilter {
         self.attributes.iter().all(has)
             && self.tags.iter().all(|tag| known.has_tag(tag))
             && self.runs.as_ref().is_none_or(|wanted| runs == Some(wanted))
+            && self.condition.is_none_or(|wanted| condition() == wanted)
     }
 }
 
@@ -93,14 +97,16 @@ pub fn known_devices<'a>(
     fleet_state: &'a FleetState,
     product: &'a Product,
     last: Option<&'a DeviceKey>,
-    filter: &'a DeviceFilter,
+    (filter, now): (&'a DeviceFilter, Timestamp),
 ) -> impl Iterator<Item = Scanned> + 'a {
     let membership = Membership::of(catalog, product);
     let devices = Loaded::search(catalog, fleet_state, &product.id, filter.terms(), last.cloned());
     devices.skip_while(move |device| Some(&device.key) == last).map(move |loaded| {
         let known = loaded.known();
         let cohort = membership.cohort_of(known.record, &known);
-        let device = filter.admits(&known, cohort).then(|| to_known_device(&known, cohort));
+        let device = filter
+            .admits(&known, cohort, || Signs::of(product, known.seen).condition(product, now))
+            .then(|| to_known_device(&known, cohort));
         Scanned { key: loaded.key, device }
     })
 }
@@ -162,7 +168,11 @@ pub fn value_of<'a>(
 impl<'a> Known<'a> {
     /// The version that it runs, if that has no release.
     pub fn unreleased_version(&self) -> Option<&'a str> {
-        self.seen.filter(|seen| seen.runs.is_none())?.unreleased_version()
+        match self.seen?.software() {
+            Software::Unknown(name) => Some(name),
+            Software::Nothing => Some("0"),
+            Software::Unreported | Software::Release(_) => None,
+        }
     }
 }
 

@@ -1,12 +1,14 @@
 //! The fleet state: what each device last reported, and its attempts to install releases.
 //!
-//! It is pure: no I/O, clock or randomness. It must not judge a rollout (`tidegate-controller`) or decide what a device is offered
+//! It is pure: no I/O, clock or randomness. It must not judge a rollout (`tidegate-controller`), and has no rule about offers
 //! (`tidegate-eligibility`). Start with [`FleetState`] and [`Seen`]. [`rows`] serializes the state, and [`tables`] lets its owner keep most
 //! of it on disk.
 
 pub mod attempt;
 mod attribution;
+pub mod breakdown;
 pub mod bucket;
+pub mod census;
 mod checks;
 pub mod codes;
 mod counters;
@@ -17,26 +19,36 @@ pub mod facts;
 mod history;
 mod ids;
 pub mod index;
+mod indexed;
 mod inference;
 pub mod join;
 pub mod known;
 pub mod known_devices;
+mod last_check;
 mod late_offer;
 mod layered;
 pub mod limits;
 mod lookup;
 mod metrics;
+mod names;
 mod pack;
+mod record;
 mod register_row;
 mod registers;
 mod removal;
+mod report;
 mod reported_release;
+mod row_hash;
 pub mod rows;
 mod rule_attributes;
 mod running;
 mod seen;
+mod software;
 pub mod spans;
 mod state;
+pub mod status;
+mod storing;
+mod sum;
 pub mod tables;
 pub mod tally;
 pub mod totals;
@@ -51,13 +63,18 @@ pub use crashes::CrashStats;
 pub use event::{CheckTiming, Ending, Event, EventKind, FailurePhase, IngestResult, Sighting};
 pub use history::{History, Skip};
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
+pub use last_check::LastCheck;
 pub use metrics::{MetricSeries, Metrics, Sample};
+pub use names::find_devices;
 pub use register_row::Register;
 pub use registers::{Written, register_owner};
 pub use removal::Finished;
+pub use report::Report;
 pub use reported_release::{ReleaseFinder, ReportedRelease};
 pub use rule_attributes::RuleAttributes;
 pub use seen::Seen;
+pub use software::Software;
 pub use state::{FleetState, ReleaseAttempts};
-pub use usage::{Sum, Usage};
+pub use sum::Sum;
+pub use usage::Usage;
 pub use version_counts::VersionChange;

@@ -79,3 +79,17 @@ pub const INDEX_COMMON_DEVICES: u32 = 4_096;
 pub const INDEX_NAMES_MAX: usize = 64;
 /// Values of one attribute that are counted. Others are always indexed.
 pub const INDEX_VALUES_MAX: usize = 1_024;
+/// A device that crashes twice within this time is in a crash loop, until as long after the last crash.
+pub const CRASH_LOOP_GAP_MAX: Span = Span::from_secs(15 * 60);
+/// A census ends a crash loop up to this much later.
+pub const CRASH_LOOP_BUCKET: Span = Span::from_secs(60);
+/// Counters of a census per time until a device is silent. A device is silent, or has departed, up to one of them later.
+pub const CENSUS_SEEN_BUCKETS: u64 = 24;
+/// Devices that are read to tell whether a release fits any. A place that has none of them gets no finding.
+pub const FIT_SAMPLE_ROWS: usize = 2_048;
+/// Rows of a breakdown. A larger one is refused.
+pub const BREAKDOWN_ROWS_MAX: usize = 10_000;
+/// Devices that are read to find those of a host name.
+pub const NAME_SEARCH_ROWS: usize = 1_024;
+/// Devices of one product that a host name finds; the others are left out.
+pub const NAMED_DEVICES_MAX: usize = 10;

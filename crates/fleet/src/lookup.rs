@@ -15,6 +15,7 @@ impl FleetState {
             device: device.clone(),
             attributes: seen.facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             tags: seen.facts.tags().map(str::to_owned).collect(),
+            report: None,
             runs: seen.runs.clone(),
             offered: seen.offered.clone(),
             timing: None,

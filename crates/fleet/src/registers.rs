@@ -6,7 +6,7 @@ use crate::FleetState;
 use crate::layered::TableId;
 use crate::limits::REGISTER_BYTES_MAX;
 use crate::register_row::Register;
-use crate::usage::{Sum, register_bytes};
+use crate::sum::{Sum, register_bytes};
 
 const DEVICE_PREFIX: &str = "ddi/";
 

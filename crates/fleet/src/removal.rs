@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Timestamp};
 
 use crate::registers::device_register;
+use crate::sum::Sum;
 use crate::totals::Counted;
-use crate::usage::Sum;
 use crate::{FleetState, ReleaseAttempts};
 
 /// A release whose attempts no gate watches any more.

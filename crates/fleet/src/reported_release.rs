@@ -7,11 +7,11 @@ use tidegate_eligibility::Membership;
 use tidegate_model::hardware::parameter::BUILD;
 use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Scheme, Timestamp, VersionText, metrics};
 
-use crate::Seen;
 use crate::event::Sighting;
 use crate::facts::{SeenFacts, VERSION_ATTRIBUTE};
 use crate::known::Known;
 use crate::limits::SIGHTED_FACTS_MAX;
+use crate::{Report, Seen};
 
 /// The installed software as reported by a device, unvalidated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,10 +46,12 @@ impl<'c> ReleaseFinder<'c> {
         Self { catalog, memberships: BTreeMap::new(), releases: BTreeMap::new() }
     }
 
-    /// Sets what the device runs: its [release](Self::find), or else its version, if the sighting has room for that.
+    /// Sets what the device says and runs: its [release](Self::find), or else its version, if the sighting has room for that.
     pub fn resolve(&mut self, reported: ReportedRelease<'_>, sighting: &mut Sighting) {
         sighting.attributes.remove(VERSION_ATTRIBUTE);
         sighting.runs = self.find(reported, sighting);
+        let [release, bundle, version] = [reported.release, reported.bundle, reported.version].map(str::to_owned);
+        sighting.report = Some(Report { release, bundle, version, ..sighting.report.take().unwrap_or_default() });
         let has_room = || sighting.attributes.keys().filter(|name| !metrics::is_metric(name)).count() < SIGHTED_FACTS_MAX;
         if sighting.runs.is_none() && VersionText::new(reported.version).is_ok() && has_room() {
             sighting.attributes.insert(VERSION_ATTRIBUTE.to_owned(), reported.version.to_owned());

@@ -1,7 +1,10 @@
 //! What is stored of a device's sightings.
 
+use std::sync::Arc;
+
 use tidegate_model::{ReleaseId, Timestamp};
 
+use crate::Report;
 use crate::checks::Checks;
 use crate::facts::{SeenFacts, VERSION_ATTRIBUTE};
 use crate::history::History;
@@ -14,7 +17,11 @@ pub struct Seen {
     pub at: Timestamp,
     /// What it reported then.
     pub facts: SeenFacts,
-    /// The installed release, if reported.
+    /// The rest of its last check; absent in older stored formats.
+    pub report: Option<Arc<Report>>,
+    /// Whether it has reported another release in an event since that check.
+    pub is_report_outdated: bool,
+    /// The installed release, if it has one. See [`Self::software`].
     pub runs: Option<ReleaseId>,
     /// The release that it was offered last.
     pub offered: Option<ReleaseId>,
@@ -72,6 +79,8 @@ impl Seen {
         Self {
             at,
             facts,
+            report: None,
+            is_report_outdated: false,
             runs: None,
             offered: None,
             offered_at: None,

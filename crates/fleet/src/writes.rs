@@ -2,34 +2,14 @@
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 
 use crate::FleetState;
 use crate::attempt::Attempt;
-use crate::index::Frequencies;
-use crate::layered::TableId;
 use crate::seen::{OpenAttempt, Seen};
-use crate::spans::Spans;
-use crate::tally::Tally;
+use crate::state::ProductRows;
+use crate::sum::Sum;
 use crate::totals::Counted;
-use crate::usage::Sum;
-
-/// What is known about the rows of one product.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ProductRows {
-    /// Has its devices, event ids, registers and index.
-    pub(crate) table: TableId,
-    /// Of its devices, attempts and registers.
-    pub(crate) totals: Sum,
-    pub(crate) frequencies: Frequencies,
-    /// The usual check intervals of its devices.
-    pub(crate) intervals: Spans,
-    /// The devices that were offered a release and have not tried it.
-    pub(crate) offers: OrdMap<ReleaseId, Tally>,
-    /// The devices that wait for an update slot, by cohort.
-    pub(crate) queued: OrdMap<String, imbl::OrdSet<DeviceKey>>,
-}
 
 impl FleetState {
     pub(crate) fn product_mut(&mut self, product: &ProductId) -> &mut ProductRows {
@@ -49,6 +29,7 @@ impl FleetState {
         self.count_open_attempts(new.as_ref(), true);
         let table = self.product_mut(product).table;
         let rows = self.products.get_mut(product).expect("it was just added");
+        rows.device_writes += 1;
         rows.totals.replace(Sum::of_device(product, key, old), Sum::of_device(product, key, new.as_ref()));
         let usual = |seen: Option<&Seen>| seen?.checks?.cadence.usual();
         rows.intervals.replace(usual(old), usual(new.as_ref()));

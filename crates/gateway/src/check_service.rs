@@ -121,7 +121,7 @@ impl CheckService {
         if let Err(cause) = Rules::of(&*guard, now).admit_request(borrowed.product, borrowed.device, token) {
             let period = now.as_millis() / REFUSAL_SAMPLE_MS;
             if self.refused_in.swap(period, Ordering::Relaxed) != period {
-                self.source.record_sighting(guard.snapshot().catalog(), &borrowed, CheckOutcome::Waiting, token, now);
+                self.source.record_sighting(guard.snapshot().catalog(), (&borrowed, None), CheckOutcome::Waiting, token, now);
             }
             return Err(cause.into());
         }
@@ -149,7 +149,7 @@ impl CheckService {
         let written = write(&response);
         let outcome =
             CheckOutcome::of(response.reason, response.target_release.filter(|_| response.eligible), decided.queued_in());
-        self.source.record_sighting(catalog, borrowed, outcome, token, decided.now);
+        self.source.record_sighting(catalog, (borrowed, None), outcome, token, decided.now);
         Ok(written)
     }
 

@@ -45,7 +45,7 @@ pub(crate) struct Suppression {
     pub(crate) with_metrics: Option<Span>,
     /// For how long at most if an update is withheld. The device may be installing a completed release, whose gate needs signs of life.
     pub(crate) if_waiting: Option<Span>,
-    /// Changes when the same check may be recorded differently: in a new epoch or product, or with another release of that name.
+    /// Changes when the same check may be recorded differently: in a new epoch or product, after a rollback, or with another release of that name.
     pub(crate) context: u64,
     /// How often the product tells its devices to check.
     pub(crate) advised: Span,
@@ -82,6 +82,11 @@ impl SightingIntervals {
         for release in releases().filter(|it| continuous::is_on(catalog, it)) {
             let Some(ProductIntervals { default, .. }) = products.get_mut(&release.product) else { continue };
             default.if_waiting = default.if_waiting.into_iter().chain(install_interval(catalog, release)).min();
+        }
+        // Only a check after a rollback began shows that a device is back, whatever it runs.
+        for (release, since) in releases().filter_map(|it| Some((it, withdrawal::rollback_since(&it.rollout)?))) {
+            let Some(ProductIntervals { default, .. }) = products.get_mut(&release.product) else { continue };
+            default.context = hash((default.context, since.as_millis()));
         }
         for release in releases() {
             let Some(product) = products.get_mut(&release.product) else { continue };

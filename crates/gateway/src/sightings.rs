@@ -14,7 +14,7 @@ use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Reason, Request, Snapshot};
 use tidegate_model::cadence::{CHANGING_ATTRIBUTE, INTERVAL_ATTRIBUTE};
 use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
-use tidegate_model::{Catalog, CohortId, Span, Timestamp, metrics};
+use tidegate_model::{Catalog, CohortId, Span, Timestamp, Updater, metrics};
 use tidegate_proto::edge::v1::Sighting;
 use tokio::time::MissedTickBehavior;
 
@@ -117,7 +117,7 @@ impl Sightings {
     pub fn record(
         &self,
         catalog: &Catalog,
-        request: &Request<'_>,
+        (request, updater): (&Request<'_>, Option<Updater>),
         outcome: CheckOutcome<'_>,
         token: &DeviceToken,
         at: Timestamp,
@@ -132,6 +132,7 @@ impl Sightings {
         request.attributes.iter().filter(|(name, _)| !metrics::is_metric(name)).for_each(|pair| pair.hash(&mut hasher));
         (request.tags, request.release, request.bundle, request.version, offered, queued_in, suppression.context)
             .hash(&mut hasher);
+        (request.security_epoch, request.group, updater.map(|it| it as u8)).hash(&mut hasher);
         let recent = self.recent.load();
         let mut lookup = recent.lookup(sender, hasher.finish(), at);
         // Retries of an installation may be faster than the device's routine, so they must not shorten a known interval.
@@ -168,6 +169,7 @@ impl Sightings {
                 let may_poll = is_waiting && lookup.novelty != Novelty::First;
                 let interval = measured.map(|it| it.interval).or(may_poll.then_some(Span::ZERO));
                 let mut sighting = sighting(request, outcome, token, at, interval);
+                sighting.protocol = updater.map(|it| it.as_str().to_owned()).unwrap_or_default();
                 sighting.attributes.extend(lookup.keeps_changing().then(|| (CHANGING_ATTRIBUTE.to_owned(), String::new())));
                 self.queue.push(&sighting);
                 let reported = request.attributes.iter().filter(|(name, _)| metrics::is_metric(name));
@@ -296,5 +298,8 @@ fn sighting(
         offered: outcome.offered().unwrap_or_default().to_owned(),
         authorization: token.expose().to_owned(),
         checked_at_ms: Some(at.as_millis()),
+        protocol: String::new(),
+        security_epoch: request.security_epoch,
+        group: request.group.map(u32::from),
     }
 }

@@ -3,9 +3,10 @@
 use std::cell::Cell;
 
 use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Reason, Verdict, named_urls, path_segment};
+use tidegate_dialects::question;
 use tidegate_eligibility::{Stamp, hardware_of};
 use tidegate_model::updater::Abilities;
-use tidegate_model::{Artifact, Catalog, Cohort, Timestamp, hardware};
+use tidegate_model::{Artifact, Catalog, Cohort, Timestamp, Updater, hardware};
 use tidegate_platform::BootTime;
 
 use crate::admission::{Rules, Unproven};
@@ -57,24 +58,22 @@ impl<'a> SnapshotView<'a> {
     }
 
     /// Decides a device's update check, and records it.
-    pub(crate) fn check(&self, request: &CheckRequest, query: Query<'_>, abilities: Abilities) -> Verdict<'_> {
-        let verdict = self.decide(request, query, abilities);
-        self.record(request, &verdict);
+    pub(crate) fn check(&self, updater: Updater, request: &CheckRequest) -> Verdict<'_> {
+        let verdict = self.ask(updater, request, updater.abilities());
+        self.record(updater, request, &verdict);
         verdict
     }
 
-    /// Like [`Self::check`], but drops an offer that the protocol cannot describe, so that no gate waits for its outcome.
-    pub(crate) fn check_if(
-        &self,
-        request: &CheckRequest,
-        abilities: Abilities,
-        can_describe: impl FnOnce(&Offer<'_>) -> bool,
-    ) -> Verdict<'_> {
-        let mut verdict = self.decide(request, Query::Update, abilities);
-        if verdict.offer.take_if(|offer| !can_describe(offer)).is_some() {
-            verdict.reason = Reason::NotAvailable;
+    /// Decides the question of a protocol, without side effects.
+    pub(crate) fn ask(&self, updater: Updater, request: &CheckRequest, abilities: Abilities) -> Verdict<'_> {
+        let mut verdict = question::ask(updater, request, |request, query| {
+            let verdict = self.decide(request, query, abilities);
+            let reason = verdict.reason;
+            (verdict, reason)
+        });
+        if let Some(reason) = verdict.offer.as_ref().and_then(|offer| question::obstacle(updater, offer.artifacts())) {
+            (verdict.offer, verdict.reason) = (None, reason);
         }
-        self.record(request, &verdict);
         verdict
     }
 
@@ -107,10 +106,10 @@ impl<'a> SnapshotView<'a> {
     }
 
     /// Records the device as seen, and counts the check in the metrics.
-    pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
+    pub(crate) fn record(&self, updater: Updater, request: &CheckRequest, verdict: &Verdict<'_>) {
         let outcome = CheckOutcome::of(verdict.reason, verdict.offer.as_ref().and_then(Offer::release), verdict.queued_in);
         let (request, token) = (BorrowedRequest::from(request), self.origin.device_token());
-        self.checks.source().record_sighting(self.catalog(), &request.as_request(), outcome, &token, self.now);
+        self.checks.source().record_sighting(self.catalog(), (&request.as_request(), Some(updater)), outcome, &token, self.now);
         self.checks.metrics().checks.decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 

@@ -83,7 +83,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     fn record_sighting(
         &self,
         _catalog: &Catalog,
-        _request: &Request<'_>,
+        _check: (&Request<'_>, Option<tidegate_model::Updater>),
         _outcome: CheckOutcome<'_>,
         _: &DeviceToken,
         _at: Timestamp,

@@ -309,7 +309,9 @@ async fn errors_use_the_ddi_format() {
     let fake = Fake::new();
     let gateway = with_all_protocols(&fake);
     let post = async |path: &str, body: &str| send(&gateway, Method::POST, &format!("{DEVICE}/{path}"), body.to_owned()).await;
-    let unknown = post("deploymentBase/7/feedback", r#"{"status":{"execution":"closed"}}"#).await;
+    let foreign = post("deploymentBase/7/feedback", r#"{"status":{"execution":"closed"}}"#).await;
+    assert_eq!(foreign.status, 200, "the outcome of another server's action is accepted");
+    let unknown = post("deploymentBase/7/feedback", r#"{"status":{"execution":"proceeding"}}"#).await;
     assert_eq!(
         (unknown.status.as_u16(), &unknown.json()["errorCode"]),
         (404, &json!("hawkbit.server.error.repo.entityNotFound"))

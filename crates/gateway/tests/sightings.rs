@@ -43,7 +43,7 @@ impl Process {
 
     fn check(&self, request: &Request<'_>, offered: Option<&str>) {
         let outcome = offered.map_or(self.without_offer, CheckOutcome::Offered);
-        self.sightings.record(self.snapshot.catalog(), request, outcome, &DeviceToken::default(), self.now);
+        self.sightings.record(self.snapshot.catalog(), (request, None), outcome, &DeviceToken::default(), self.now);
     }
 
     /// Runs one delivery interval, in which every batch gets `answer`. Returns the batches.
@@ -149,7 +149,7 @@ async fn checks_during_a_rollout_are_regular_unless_they_are_rapid_polls() {
         process.edit(|product| product.poll_interval = Some(Span::from_secs(advised))).await;
         for _ in 0..10 {
             let token = DeviceToken::default();
-            process.sightings.record(process.snapshot.catalog(), &request, CheckOutcome::Waiting, &token, process.now);
+            process.sightings.record(process.snapshot.catalog(), (&request, None), CheckOutcome::Waiting, &token, process.now);
             process.now = process.now.plus(Span::from_secs(secs));
         }
         process.check(&request, Some("os-r1"));
@@ -202,7 +202,7 @@ async fn a_check_without_the_token_does_not_suppress_one_with_it() {
     for token in ["", "Bearer secret", ""] {
         process.sightings.record(
             process.snapshot.catalog(),
-            &request("d1", "os-r1"),
+            (&request("d1", "os-r1"), None),
             CheckOutcome::Idle,
             &DeviceToken::new(token),
             NOW,

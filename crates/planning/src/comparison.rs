@@ -7,8 +7,8 @@ use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, InvalidState, Rejection, State};
 use tidegate_model::{
-    Catalog, CatalogChange, Cohort, CohortId, Command, Entry, Object, Principal, Product, ProductId, Release, ReleaseId,
-    RequestId, Seed, Timestamp, VersionScheme,
+    Catalog, CatalogChange, CohortId, Command, Entry, Object, Principal, ProductId, Release, ReleaseId, RequestId, Seed,
+    Timestamp, VersionScheme,
 };
 use tidegate_proto::admin::v1::KnownDevice;
 use tidegate_proto::device::v1 as device;
@@ -65,13 +65,12 @@ impl FleetComparison {
 
 /// The check that a device would send, according to what it last reported. `runs` is the release that it named.
 pub fn last_check(product: &str, device: KnownDevice, runs: Option<&Release>) -> device::CheckRequest {
-    // hawkBit devices report their version as an attribute.
-    let attribute = || device.attributes.get("version").filter(|_| device.runs.is_empty()).cloned();
+    let unreleased = Some(device.version).filter(|version| !version.is_empty());
     device::CheckRequest {
         product: product.to_owned(),
         // After a move to another cohort, only the bundle and the version locate the device.
         bundle: runs.map(|release| release.bundle.to_string()),
-        version: runs.and_then(|release| release.version.as_ref()).map(ToString::to_string).or_else(attribute),
+        version: runs.and_then(|release| release.version.as_ref()).map(ToString::to_string).or(unreleased),
         device: Some(device.key),
         release: Some(device.runs).filter(|runs| !runs.is_empty()),
         // An unregistered device may have chosen its cohort.
@@ -85,7 +84,7 @@ pub fn last_check(product: &str, device: KnownDevice, runs: Option<&Release>) ->
     }
 }
 
-/// Like [`last_check`], for a device of `cohort`, with an [`assumed_version`] for what is not stored: a version that is no release.
+/// Like [`last_check`], for a device of `cohort`, with an [`assumed_version`] if it has reported none.
 pub fn likely_check(
     catalog: &Catalog,
     product: &ProductId,
@@ -93,17 +92,16 @@ pub fn likely_check(
     device: KnownDevice,
 ) -> device::CheckRequest {
     let runs = catalog.releases().get(device.runs.as_str()).map(|stored| &stored.body);
-    let cohort = cohort.and_then(|id| catalog.cohorts().get(&(product.clone(), id.clone())));
-    let assumed = catalog.products().get(product).filter(|_| runs.is_none());
-    let assumed = assumed.and_then(|product| assumed_version(&product.body, cohort.map(|stored| &stored.body)));
+    let assumed = runs.is_none().then(|| assumed_version(catalog, product, cohort)).flatten();
     let check = last_check(product.as_str(), device, runs);
     device::CheckRequest { version: check.version.or(assumed), ..check }
 }
 
 /// A version below all releases, as fleets run before their first release. `None` if the cohort's entry release locates the device.
-pub fn assumed_version(product: &Product, cohort: Option<&Cohort>) -> Option<String> {
-    let lowest = if product.version_scheme == VersionScheme::SemVer { "0.0.0" } else { "0" };
-    cohort.is_none_or(|cohort| cohort.entry_release.is_none()).then(|| lowest.to_owned())
+pub fn assumed_version(catalog: &Catalog, product: &ProductId, cohort: Option<&CohortId>) -> Option<String> {
+    let lowest = if catalog.products().get(product)?.body.version_scheme == VersionScheme::SemVer { "0.0.0" } else { "0" };
+    let cohort = cohort.and_then(|id| catalog.cohorts().get(&(product.clone(), id.clone())));
+    cohort.is_none_or(|stored| stored.body.entry_release.is_none()).then(|| lowest.to_owned())
 }
 
 /// Why a change cannot be previewed.

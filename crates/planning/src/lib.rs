@@ -29,6 +29,7 @@ pub mod prune;
 pub mod publication;
 pub mod reach;
 pub mod release;
+pub mod report;
 pub mod rollback;
 mod size;
 mod stage_end;

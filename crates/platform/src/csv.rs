@@ -19,6 +19,14 @@ pub fn record(out: &mut String, fields: &[&str]) {
     out.push_str("\r\n");
 }
 
+/// A whole file, whose first record is the [`header`].
+pub fn document(records: &[Vec<String>]) -> String {
+    let mut fields = records.iter().map(|own| Vec::from_iter(own.iter().map(String::as_str)));
+    let mut out = header(&fields.next().unwrap_or_default());
+    fields.for_each(|fields| record(&mut out, &fields));
+    out
+}
+
 /// The first record, after the byte order mark by which Excel recognizes UTF-8.
 pub fn header(names: &[&str]) -> String {
     format!("\u{feff}{}\r\n", names.join(","))

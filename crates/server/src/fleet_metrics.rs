@@ -1,10 +1,14 @@
 //! Metrics of each product's fleet state. Product ids are safe as labels: only operators create them.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tidegate_events::{ProductUsage, Shedding};
+use tidegate_fleet::status::{Cause, FleetStatus};
+use tidegate_model::ProductId;
 
-use crate::gauges::Sampled;
+use crate::gauges::{Sampled, Series};
 use crate::limits::PRODUCTS_MEASURED_MAX;
 
 /// Name, help text and value.
@@ -33,4 +37,18 @@ pub(crate) fn sample(mut products: Vec<ProductUsage>) -> [Sampled; 4] {
     GAUGES.map(|(name, help, read)| {
         (name, help, products.iter().map(|usage| (vec![("product", usage.product.to_string())], read(usage))).collect())
     })
+}
+
+/// Samples what needs attention, for the products with the most.
+pub(crate) fn attention(statuses: &BTreeMap<ProductId, Arc<FleetStatus>>) -> Sampled {
+    let series = statuses.iter().flat_map(|(product, status)| {
+        Cause::ALL.map(|cause| {
+            let devices = status.findings.iter().filter(|finding| finding.cause == cause).map(|finding| finding.devices).sum();
+            (vec![("product", product.to_string()), ("cause", cause.as_str().to_owned())], devices)
+        })
+    });
+    let mut series: Vec<Series> = series.collect();
+    series.sort_by_key(|(_, devices)| Reverse(*devices));
+    series.truncate(PRODUCTS_MEASURED_MAX);
+    ("tidegate_fleet_attention_devices", "Devices of a product that need attention, by cause", series)
 }

@@ -119,7 +119,12 @@ impl Metrics {
             registry.register(name, help, value.clone());
         }
         let (gauges, staleness) = (Gauges::default(), Gauge::default());
-        gauges.set(rollout_metrics::gauges(&[], 0).into_iter().chain(fleet_metrics::sample(Vec::new())));
+        gauges.set(
+            rollout_metrics::gauges(&[], 0)
+                .into_iter()
+                .chain(fleet_metrics::sample(Vec::new()))
+                .chain([fleet_metrics::attention(&Default::default())]),
+        );
         registry.register_collector(Box::new(gauges.clone()));
         registry.register("tidegate_staleness_seconds", "Proven age of the snapshot; -1 if unknown", staleness.clone());
         let expiries = Family::default();
@@ -136,7 +141,12 @@ impl Metrics {
         let state = &replica.snapshots.load().state;
         let releases = state.catalog().releases().values().map(|stored| &stored.body);
         let rollouts = rollout_metrics::sample(releases, &events.statuses(state, replica.now()));
-        self.gauges.set(rollouts.into_iter().chain(fleet_metrics::sample(events.fleet_usage())));
+        self.gauges.set(
+            rollouts
+                .into_iter()
+                .chain(fleet_metrics::sample(events.fleet_usage()))
+                .chain([fleet_metrics::attention(&events.recent_fleet_statuses())]),
+        );
         self.files.refresh(payloads);
         self.expiries.clear();
         for (product, trust) in &state.trust().products {

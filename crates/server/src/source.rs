@@ -120,12 +120,12 @@ impl SnapshotSource for Source {
     fn record_sighting(
         &self,
         catalog: &Catalog,
-        request: &Request<'_>,
+        check: (&Request<'_>, Option<tidegate_model::Updater>),
         outcome: CheckOutcome<'_>,
         token: &DeviceToken,
         at: Timestamp,
     ) {
-        self.events.sightings.record(catalog, request, outcome, token, at);
+        self.events.sightings.record(catalog, check, outcome, token, at);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {

@@ -35,7 +35,7 @@ const READ: &str =
     ListOverrides GetStorageStatus GetPayload GetProduct ListProducts GetRelease ListReleases GetRolloutPolicy
     ListRolloutPolicies ListRollouts GetRolloutStatus CheckFleet GetFleetUsage Watch FetchSnapshot Follow Report Relay
     GetTrust ChangeTrust GetRollbackProgress GetRollbackSettings GetRetention ListTaskFailures
-    GetAuthority RenewEdgeCertificate ListClones
+    GetAuthority RenewEdgeCertificate ListClones DescribeDevice GetFleetStatus GetFleetReport
     ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
 
 /// The tokens that may call `path`. These roles are a released interface.

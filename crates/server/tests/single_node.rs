@@ -37,13 +37,13 @@ async fn a_node_serves_checks_and_recovers_from_disk() {
         ..Default::default()
     };
     let mut devices = admin::device_service_client::DeviceServiceClient::new(clients.channel.clone());
-    let request = admin::CheckForUpdateRequest { check: Some(check.clone()), at_ms: None };
+    let request = admin::CheckForUpdateRequest { check: Some(check.clone()), at_ms: None, ..Default::default() };
     let response = devices.check_for_update(request).await.unwrap().into_inner();
     assert!(!response.hypothetical);
     let decision = response.decision.unwrap();
     assert_eq!(decision.target_release.as_deref(), Some("r1"));
     assert!(decision.trace.iter().any(|step| step.step == "candidate"), "{:?}", decision.trace);
-    let request = admin::CheckForUpdateRequest { check: Some(check), at_ms: Some(1) };
+    let request = admin::CheckForUpdateRequest { check: Some(check), at_ms: Some(1), ..Default::default() };
     assert!(devices.check_for_update(request).await.unwrap().into_inner().hypothetical);
 
     let paused = clients.transition("r1", types::transition::Verb::Pause(types::Unit {})).await.unwrap();

@@ -69,6 +69,7 @@ pub(crate) struct Inbox {
 impl Inbox {
     pub(crate) fn new(fleet: &Fleet, cluster: &Cluster) -> Self {
         let sighting = |group: &Group| Sighting {
+            report: None,
             product: cluster.product.clone(),
             device: DeviceKey::new("none").expect("a plain word is a key"),
             attributes: group.attributes.clone(),

@@ -7,9 +7,11 @@ use tidegate_model::{Digest, Timestamp};
 use tidegate_platform::escape;
 use tidegate_proto::admin::v1::RecordedEvent;
 use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::storage::v1::ReportedFinding;
 
 use crate::event::RolloutEvent;
 use crate::file::{AUDIT_HEAD, DEVICE_EVENTS, Format, Webhook};
+use crate::findings::Change;
 
 /// The sender of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +29,7 @@ pub struct Message {
     pub id: String,
     /// The event type.
     pub kind: &'static str,
-    /// The release, or `devices`.
+    /// The release, the product, or `devices`.
     pub subject: String,
     /// When the event happened.
     pub at: Timestamp,
@@ -69,6 +71,28 @@ impl Message {
             }),
         };
         Self { id, kind: event.as_str(), subject: release.id.to_string(), at, body }
+    }
+
+    /// The message for devices that have begun or ceased to need attention.
+    pub(crate) fn of_fleet(webhook: &Webhook, source: &Source, change: &Change<'_>, at: Timestamp) -> Self {
+        let (ReportedFinding { product, cohort, environment, cause }, kind) = (&change.subject, change.event().as_str());
+        let place = Digest::of("finding", format!("{product} {cohort} {environment} {cause}").as_bytes()).to_string();
+        let id = format!("{}-fleet-{}-{place:.12}", source.epoch, at.as_millis());
+        let ended = || format!("{}: {cause} has ended", [product.as_str(), cohort, environment].join(" ").trim_end());
+        let summary = escape::chat_line(&change.finding.map_or_else(ended, |finding| finding.message.clone()));
+        let body = match webhook.format {
+            Format::Text => text(&summary),
+            Format::CloudEvent => cloud_event(source, &id, kind, product, at, |out| {
+                json::open(out, "product");
+                json::text(out, product);
+                for (name, value) in [("cohort", cohort), ("environment", environment), ("cause", cause), ("text", &summary)] {
+                    json::text_field(out, name, value);
+                }
+                json::field(out, "devices");
+                out.push_str(&change.finding.map_or(0, |finding| finding.devices).to_string());
+            }),
+        };
+        Self { id, kind, subject: product.clone(), at, body }
     }
 
     /// The message for the install events at positions `first` to `last`.

@@ -87,7 +87,7 @@ async fn deliver(dispatcher: &Dispatcher, sender: &Sender, webhook: &Webhook) {
     let mut state = resume(dispatcher, webhook).await;
     let mut written_at = Instant::now();
     loop {
-        let Due { messages, config_version, event_position } = match dispatcher.pending(webhook, &state).await {
+        let Due { messages, config_version, event_position, findings } = match dispatcher.pending(webhook, &state).await {
             Ok(due) => due,
             Err(error) => {
                 tracing::debug!(webhook = webhook.id, %error, "cannot read pending webhook messages yet");
@@ -100,7 +100,8 @@ async fn deliver(dispatcher: &Dispatcher, sender: &Sender, webhook: &Webhook) {
         }
         let has_moved = (config_version, event_position) != (state.config_version, state.event_position);
         (state.config_version, state.event_position) = (config_version, event_position);
-        if !messages.is_empty() || has_moved && written_at.elapsed() >= CHECKPOINT_INTERVAL {
+        let has_other_findings = std::mem::replace(&mut state.findings, findings) != state.findings;
+        if !messages.is_empty() || has_other_findings || has_moved && written_at.elapsed() >= CHECKPOINT_INTERVAL {
             checkpoint(dispatcher, &state).await;
             written_at = Instant::now();
         }

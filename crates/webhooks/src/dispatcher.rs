@@ -36,6 +36,7 @@ impl Dispatcher {
             id: webhook.id.clone(),
             receiver: format!("{scheme}://{host}"),
             events: events
+                .chain(webhook.fleet_events.iter().map(|event| event.as_str()))
                 .chain(webhook.has_device_events.then_some("device.events"))
                 .chain(webhook.has_audit_head.then_some(crate::file::AUDIT_HEAD))
                 .map(str::to_owned)

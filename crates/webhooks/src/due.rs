@@ -6,7 +6,7 @@ use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
 use tidegate_model::{CatalogChange, DeviceKey, Object, ObjectRef, Release, Timestamp, stage_of};
 use tidegate_proto::admin::v1::EventFilter;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
-use tidegate_proto::storage::v1::WebhookState;
+use tidegate_proto::storage::v1::{ReportedFinding, WebhookState};
 use tidegate_replica::journal::is_omitted;
 use tidegate_replica::limits::HISTORY_SCAN_MAX;
 use tidegate_replica::{RequestError, Result};
@@ -15,6 +15,7 @@ use crate::body::{Message, Source};
 use crate::dispatcher::Dispatcher;
 use crate::event::{RolloutEvent, changes};
 use crate::file::Webhook;
+use crate::findings;
 
 /// Pending messages, and the position after them.
 #[derive(Debug, Default)]
@@ -22,6 +23,7 @@ pub(super) struct Due {
     pub(super) messages: Vec<Message>,
     pub(super) config_version: u64,
     pub(super) event_position: u64,
+    pub(super) findings: Vec<ReportedFinding>,
 }
 
 /// A release at one config version.
@@ -34,11 +36,19 @@ impl Dispatcher {
     /// The next messages. The position also advances past what the receiver has not subscribed to.
     pub(super) async fn pending(&self, webhook: &Webhook, state: &WebhookState) -> Result<Due> {
         let (config_version, event_position) = (state.config_version, state.event_position);
-        let mut due = Due { messages: Vec::new(), config_version, event_position };
+        let mut due = Due { messages: Vec::new(), config_version, event_position, findings: state.findings.clone() };
         let published = self.replica.published()?;
         let source = Source { cluster: self.replica.config.cluster_name.clone(), epoch: published.state.epoch() };
         if published.state.config_version() > due.config_version {
             self.rollout_events(webhook, &source, &mut due).await?;
+        }
+        if !webhook.fleet_events.is_empty() {
+            let (mut statuses, now) = (self.events.recent_fleet_statuses(), self.replica.now());
+            statuses.retain(|product, _| webhook.product.as_deref().is_none_or(|wanted| wanted == product.as_str()));
+            let changes =
+                findings::update(&mut due.findings, &statuses, |id| published.state.catalog().products().contains_key(id));
+            let subscribed = changes.iter().filter(|change| webhook.fleet_events.contains(&change.event()));
+            due.messages.extend(subscribed.map(|change| Message::of_fleet(webhook, &source, change, now)));
         }
         if webhook.has_device_events {
             self.device_events(webhook, &source, &mut due).await?;

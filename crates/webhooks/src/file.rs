@@ -10,10 +10,12 @@ use tidegate_http::{Guard, Url};
 use tidegate_platform::Vfs;
 
 use crate::event::RolloutEvent;
+use crate::findings::FleetEvent;
 use crate::signature::Secret;
 
 /// Maximum number of webhooks.
 const WEBHOOKS_MAX: usize = 100;
+const FLEET_EVENTS: &str = "fleet.*";
 /// The event type for batches of install events.
 pub(crate) const DEVICE_EVENTS: &str = "device.events";
 /// The event with the head of the audit chain.
@@ -39,6 +41,8 @@ pub struct Webhook {
     pub origin: Uri,
     /// Subscribed rollout events.
     pub events: Vec<RolloutEvent>,
+    /// Subscribed events about devices that need attention.
+    pub fleet_events: Vec<FleetEvent>,
     /// Whether it subscribes to install events.
     pub has_device_events: bool,
     /// Whether it receives the head of the audit chain.
@@ -130,8 +134,10 @@ fn webhook(raw: RawWebhook) -> Result<Webhook, String> {
         .ok_or("secret: must be whsec_ and 24 to 64 bytes in base64, as in: echo whsec_$(openssl rand -base64 32)")?;
     let has = |wanted: &str| events.iter().flatten().any(|name| name == wanted);
     let (has_audit_head, has_device_events) = (has(AUDIT_HEAD), has(DEVICE_EVENTS));
+    let is_subscribed = |event: &FleetEvent| events.is_none() || has(FLEET_EVENTS) || has(event.as_str());
+    let fleet_events = FleetEvent::ALL.into_iter().filter(is_subscribed).collect();
     let events = subscriptions(events.as_deref())?;
-    Ok(Webhook { id, origin, endpoint, events, has_audit_head, has_device_events, product, format, secret })
+    Ok(Webhook { id, origin, endpoint, events, fleet_events, has_audit_head, has_device_events, product, format, secret })
 }
 
 /// The subscribed events; by default all rollout events.
@@ -141,12 +147,16 @@ fn subscriptions(names: Option<&[String]>) -> Result<Vec<RolloutEvent>, String> 
     for name in names {
         match name.as_str() {
             "rollout.*" => events.extend(RolloutEvent::ALL),
-            AUDIT_HEAD | DEVICE_EVENTS => {}
+            AUDIT_HEAD | DEVICE_EVENTS | FLEET_EVENTS => {}
+            name if FleetEvent::parse(name).is_some() => {}
             name => match RolloutEvent::parse(name) {
                 Some(found) => events.push(found),
                 None => {
                     let known = RolloutEvent::ALL.map(RolloutEvent::as_str).join(", ");
-                    return Err(format!("events: {name:?} must be one of rollout.*, {known}, {DEVICE_EVENTS}, {AUDIT_HEAD}"));
+                    let fleet = FleetEvent::ALL.map(FleetEvent::as_str).join(", ");
+                    return Err(format!(
+                        "events: {name:?} must be one of rollout.*, {known}, {FLEET_EVENTS}, {fleet}, {DEVICE_EVENTS}, {AUDIT_HEAD}"
+                    ));
                 }
             },
         }

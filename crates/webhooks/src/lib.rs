@@ -1,4 +1,4 @@
-//! The webhooks service: notifies other systems of rollout changes and install events.
+//! The webhooks service: notifies other systems of rollout changes, devices that need attention, and install events.
 //!
 //! A file lists the receivers ([`Webhooks`]). The leader of the event log finds their pending messages (`due`) and sends them in order
 //! (`deliver`). Each receiver's position is stored in the event log, so the next leader resumes there and resends what was in flight, with
@@ -10,6 +10,7 @@ mod dispatcher;
 mod due;
 mod event;
 mod file;
+mod findings;
 #[cfg(test)]
 mod fixtures;
 mod limits;

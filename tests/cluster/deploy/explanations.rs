@@ -33,7 +33,7 @@ async fn check_repeats_the_offer_to_a_device_whose_version_is_no_release() {
     })
     .await;
     let (out, err) = site.run("check --product app --device old", 0).await;
-    assert_has(&(out + &err), &["OFFER_LATEST", "assuming version 0"]);
+    assert_has(&(out + &err), &["OFFER_LATEST", "last report of old: 0.9.0"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -35,7 +35,7 @@ async fn a_certificate_proves_its_own_device_directly_or_through_a_trusted_proxy
         $ sh check -H "Authorization: Certificate $(openssl x509 -in factory.crt -pubkey -noout | openssl pkey -pubin -outform der | sha256sum | cut -c-64)/1/cHVtcC0x"
         401
         $ sh ship 1.0.0; tidegate agent --dir m --upstream https://10.0.0.1:7400 --ca ca.pem --cert pump-2.crt --key pump-2.key {} > m.log 2>&1 & echo $! > m.pid
-        $ cmp file m.installed && tidegate device runs pump-2 | grep -o app-1.0.0 # retry
+        $ cmp file m.installed && tidegate device get pump-2 | grep -om1 app-1.0.0 # retry
         app-1.0.0
         $ tidegate device list --known --product app -o yaml | grep -c tidegate.issuer # retry
         2

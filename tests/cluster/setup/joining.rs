@@ -79,9 +79,8 @@ async fn one_node_grows_to_three_that_sign_and_enrol_without_the_first() {
         this machine has joined as device [..]
         service app installs only files that are signed under [..]
         $ cmp file m.installed # retry
-        $ tidegate device runs $(sed -n 's/.* as device //p' m.out) # retry
-        PRODUCT COHORT RUNS SEEN
-        app stable app-1.0.0 [..]
+        $ tidegate device get $(sed -n 's/.* as device //p' m.out) | grep runs # retry
+        runs 1.0.0 (app-1.0.0)
         $ tidegate credential revoke --device $(sed -n 's/.* as device //p' m.out) > /dev/null 2>&1
         $ tidegate check --product app --device $(sed -n 's/.* as device //p' m.out) 2>&1 | grep -c 'was revoked at'
         1
@@ -122,7 +121,7 @@ async fn a_revoked_machine_joins_again_and_keeps_its_settings() {
         1
         $ echo 1 > f; tidegate deploy f --product web --version 1.0.0 --no-wait > /dev/null 2>&1
         $ start-agent m tidegate-agent join --product web --install true > /dev/null
-        $ tidegate device runs $(sed -n 's/.* as device //p' m.out) 2>&1 | grep -q '^ *web' # retry
+        $ tidegate device get $(sed -n 's/.* as device //p' m.out) 2>&1 | grep -q ' in web: ' # retry
         $ tidegate trust set --product web --device-identity all 2>&1 | grep refuses
         this refuses 0 of 1 known device, which have shown no credential"#;
     machines.run(steps).await;

@@ -141,7 +141,8 @@ async fn an_agent_enrols_through_an_edge_which_guards_its_files_offline_and_no_s
         $ tidegate cluster backup backup && tidegate audit export audit && tidegate export > export && curl -sf $STATUS/metrics > metrics
         ...
         $ grep -hv -e ----- enrol agent/credential keys/*.key {data}/signing.key > secrets
-        $ grep -rlFf secrets backup audit export metrics {data} {log} {edge_log}
+        $ grep -rlFf secrets backup audit export metrics {data} {log} {edge_log} | sort
+        {data}/keyring.json
         {data}/signing.key"
     );
     run(&cluster, &search).await;

@@ -72,9 +72,10 @@ async fn files_of_one_name_reach_their_own_architecture() {
 
     let root = "/default/controller/v1/d1";
     super::post_until_accepted(&cluster, &format!("{root}/configData"), &json!({"data": {"arch": "aarch64"}})).await;
-    device.get(root, TIMEOUT).await.unwrap();
+    let poll = device.get(root, TIMEOUT).await.unwrap().body;
+    let path = format!("{root}{}", poll["_links"]["deploymentBase"]["href"].as_str().unwrap().split_once(root).unwrap().1);
     let proxy = [("x-forwarded-proto", "https"), ("x-forwarded-host", "u.example, inner"), ("x-forwarded-prefix", "/ota/")];
-    let action: serde_json::Value = get(&cluster, &format!("{root}/deploymentBase/1"), &proxy).await[4..].parse().unwrap();
+    let action: serde_json::Value = get(&cluster, &path, &proxy).await[4..].parse().unwrap();
     let files = &action["deployment"]["chunks"][0]["artifacts"];
     assert!(files[0]["filename"] == "os.bin" && files[1].is_null(), "{action}");
     for (link, start) in [("download", "/v1/payloads/"), ("download-http", "/DEFAULT/controller/v1")] {

@@ -34,7 +34,7 @@ pub struct Cluster {
     pub fault: Option<Fault>,
     /// What Prometheus has for each version that a device has installed.
     pub memory_growth: BTreeMap<String, f64>,
-    snapshot: Snapshot,
+    pub snapshot: Snapshot,
     /// The snapshot of the edge, and when it lost its upstream.
     cut_edge: Option<(Snapshot, Timestamp)>,
     refusing_since: Option<Timestamp>,
@@ -244,6 +244,7 @@ impl Cluster {
     fn record_sighting(&mut self, device: &Device, response: &Response) {
         let (catalog, now, version) = (self.state.catalog(), self.now, device.runs.to_string());
         let mut sighting = Sighting {
+            report: None,
             product: product(),
             device: DeviceKey::new(&device.key).expect("a valid key"),
             attributes: device.reported().into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),

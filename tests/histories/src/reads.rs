@@ -83,7 +83,9 @@ impl Cluster {
 
     fn known_devices(&self, catalog: &Catalog) -> Vec<KnownDevice> {
         let (product, all) = (&catalog.products()[&product()].body, DeviceFilter::default());
-        tidegate_fleet::known_devices(catalog, &self.fleet_state, product, None, &all).filter_map(|found| found.device).collect()
+        tidegate_fleet::known_devices(catalog, &self.fleet_state, product, None, (&all, self.now))
+            .filter_map(|found| found.device)
+            .collect()
     }
 }
 

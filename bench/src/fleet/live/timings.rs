@@ -55,11 +55,13 @@ pub struct Recovery {
 pub async fn queries(nodes: &Nodes, fleet: Fleet, release: u64) -> anyhow::Result<Vec<(&'static str, Timing)>> {
     let (node, device) = (nodes.follower().await?, fleet.devices / 2);
     let (product, release, key) = (devices::product_id(0), devices::release_id(0, release), devices::key(device));
-    let commands: [(_, &[&str]); 4] = [
+    let commands: [(_, &[&str]); 6] = [
+        ("status", &["status", &product]),
         ("rollout status", &["rollout", "status", &release]),
         ("rollout outcomes", &["rollout", "outcomes", &release]),
         ("device versions", &["device", "versions", "--product", &product]),
-        ("device history", &["device", "history", &key, "--product", &product]),
+        ("device versions --by", &["device", "versions", "--product", &product, "--of", "model", "--by", "region"]),
+        ("device get", &["device", "get", &key]),
     ];
     let mut timings = Vec::new();
     for (name, arguments) in commands {

@@ -24,7 +24,8 @@ pub(super) fn count(
     let single = selector.attributes.iter().filter(|(_, values)| values.len() == 1);
     let attributes = single.filter_map(|(name, values)| Some((name.clone(), values.first()?.clone()))).collect();
     let filter = DeviceFilter { attributes, ..DeviceFilter::default() };
-    let found = selector.devices.is_empty().then(|| known_devices(catalog, fleet_state, product, None, &filter));
+    let found =
+        selector.devices.is_empty().then(|| known_devices(catalog, fleet_state, product, None, (&filter, Default::default())));
     let listed = selector.devices.iter().map(|key| known_device(catalog, fleet_state, product, key));
     let mut rows = listed.chain(found.into_iter().flatten().map(|row| row.device)).fuse();
     let matches = |device: &KnownDevice| device.cohort.as_ref() == Some(cohort) && selector.matches(device);
@@ -52,7 +53,7 @@ impl Scan for PreviewScan {
     type Output = Preview;
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
-        self.cursor.next_devices(Inputs { catalog: &self.after, ..inputs }, |_, device| {
+        self.cursor.next_devices(Inputs { catalog: &self.after, ..inputs }, |_, device, _| {
             self.counter.add(&device.key, &device, device.cohort.as_ref(), device.runs.as_ref());
         })
     }

@@ -3,9 +3,10 @@
 use askama::Template;
 use tidegate_controller::scans::{failed_releases, operator_holds};
 use tidegate_eligibility::Reason;
+use tidegate_fleet::census::Condition;
 use tidegate_fleet::{KnownDevice, known_device};
 use tidegate_model::{DeviceKey, HoldScope, ObjectRef, OverrideTarget, ProductId, Span, Timestamp};
-use tidegate_proto::admin::v1::RecordedEvent;
+use tidegate_proto::admin::v1::{AttributeSource, DeviceView, RecordedEvent, SoftwareKind};
 use tidegate_proto::device::v1::{CheckResponse, InstallEventKind, TraceStep};
 use tidegate_replica::{RequestError, Result};
 
@@ -14,7 +15,7 @@ use crate::context::Context;
 use crate::limits::PAGE_ROWS;
 use crate::params::{invalid, link};
 use crate::response::Page;
-use crate::text::{self, flag, quoted};
+use crate::text::{self, quoted};
 use crate::widgets::{Badge, Button, Cell, Table, Tone};
 
 #[derive(Template)]
@@ -22,9 +23,10 @@ use crate::widgets::{Badge, Button, Cell, Table, Tone};
 struct DevicePage<'a> {
     product: &'a ProductId,
     device: &'a KnownDevice,
+    view: &'a DeviceView,
     seen: String,
-    /// What the user says that it runs.
-    version: &'a str,
+    /// The other products of its machine, each with its link.
+    others: Vec<(String, String)>,
     badge: Badge,
     sentence: String,
     details: Vec<String>,
@@ -37,15 +39,15 @@ struct DevicePage<'a> {
 pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let product = cx.product(cx.params.get("product"))?;
     let key = DeviceKey::new(cx.params.all("key").next().unwrap_or_default()).map_err(invalid("key"))?;
-    let (device, product) = (known_device(&cx.view.catalog, &cx.view.fleet_state, product, &key), &product.id);
-    let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.clone(), key.clone())))?;
-    let decision = cx.admin.explain_device(cx.caller, cx.view, product, device.clone(), cx.params.optional("version")).await;
-    let events = cx.admin.device_events(cx.caller, product, &key, PAGE_ROWS).await;
-    let (badge, sentence) = match &decision {
-        Ok(decision) => verdict(cx, decision),
-        Err(error) => (Badge::new(Tone::Neutral, "Unknown"), format!("No decision is possible: {error}.")),
-    };
-    let (decision, name) = (decision.unwrap_or_default(), format!("{product}/{key}"));
+    let (catalog, fleet_state) = (&cx.view.catalog, &cx.view.fleet_state);
+    let device = known_device(catalog, fleet_state, product, &key);
+    let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.id.clone(), key.clone())))?;
+    let view = cx.admin.device_view(cx.caller, (catalog, fleet_state, cx.view.now), (product, &key), PAGE_ROWS).await?;
+    let (decision, product) = (view.decision.clone().unwrap_or_default(), &product.id);
+    let ((badge, sentence), name) = (verdict(cx, &decision), format!("{product}/{key}"));
+    let is_unhealthy = Condition::parse(&view.condition) == Some(Condition::Unhealthy);
+    let badge = if is_unhealthy { Badge::new(Tone::Bad, "Unhealthy") } else { badge };
+    let others = catalog.products().keys().filter(|other| *other != product && fleet_state.device(other, &key).is_some());
     let has_failures = !failed_releases(&cx.view.catalog, &cx.view.fleet_state, product, &key).is_empty();
     let actions = [("Clear failures", "clear"), ("Hold", "hold"), ("Override", "override"), ("Move to cohort", "move")];
     let actions = actions.into_iter().skip(usize::from(!has_failures)).filter(|_| cx.may_write());
@@ -53,22 +55,19 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
         product,
         device: &device,
         seen: device.seen_at.map_or_else(|| "Never".to_owned(), |at| cx.when(at)),
-        version: cx.params.get("version"),
+        view: &view,
+        others: others.map(|other| (other.to_string(), summary::device_link(other, &key))).collect(),
         badge,
         sentence,
-        details: details(cx, &device, &decision, events.as_deref().unwrap_or_default()),
+        details: details(cx, &device, &decision, &view.events),
         buttons: actions
             .map(|(label, action)| Button::link(label, "", link(&format!("/actions/{action}"), &[("device", &name)])))
             .collect(),
         trace: trace(cx, &decision),
         rules: rules(cx, product, &key, &decision),
-        history: history(cx, events),
+        history: history(cx, view.events.clone()),
     };
-    let command = format!(
-        "tidegate check --product {product}{} --explain\ntidegate device history --product {product} -- {}",
-        flag("device", key.as_str()),
-        quoted(key.as_str())
-    );
+    let command = format!("tidegate device get --product {product} -- {}", quoted(key.as_str()));
     Ok(Page::new(key.as_str(), "/devices", &page, command))
 }
 
@@ -171,13 +170,8 @@ fn rules(cx: &Context<'_>, product: &ProductId, key: &DeviceKey, decision: &Chec
     table
 }
 
-fn history(cx: &Context<'_>, events: Result<Vec<RecordedEvent>>) -> Table {
-    let empty = events.as_ref().map_or_else(
-        |error| format!("The history is unavailable: {error}."),
-        |_| "No install events are stored for it.".to_owned(),
-    );
-    let (mut table, events) =
-        (Table::new("History", &["Time", "Event", "Release", "Details"], empty), events.unwrap_or_default());
+fn history(cx: &Context<'_>, events: Vec<RecordedEvent>) -> Table {
+    let mut table = Table::new("History", &["Time", "Event", "Release", "Details"], "No install events are stored for it.");
     if events.len() == PAGE_ROWS {
         table.footer = format!("The last {PAGE_ROWS} events.");
     }

@@ -208,7 +208,7 @@ fn attributes(device: &KnownDevice) -> impl Iterator<Item = String> {
 
 fn tone(status: DeviceStatus) -> Tone {
     match status {
-        DeviceStatus::Failed => Tone::Bad,
+        DeviceStatus::Failed | DeviceStatus::Unhealthy => Tone::Bad,
         DeviceStatus::Held | DeviceStatus::Silent => Tone::Warn,
         DeviceStatus::Updating => Tone::Info,
         DeviceStatus::Healthy => Tone::Good,

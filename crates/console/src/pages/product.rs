@@ -4,7 +4,7 @@ mod adoption;
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::scans::Census;
+use tidegate_fleet::status::{ByRelease, FleetStatus};
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{CohortId, Product, Release, RolloutState};
 use tidegate_planning::overview::{self, Line, Placement};
@@ -18,8 +18,31 @@ use crate::params::link;
 use crate::text;
 use crate::widgets::{Bar, Button, Cell, Table, Tone};
 
+/// A row for each cohort and environment; `None` if the devices are not counted.
+pub fn places(product: &Product, status: Option<&FleetStatus>) -> Table {
+    let empty = if status.is_some() { "No device has checked in yet." } else { "Unknown: the devices are not counted yet." };
+    let mut table = Table::new("Devices", &["Place", "Desired", "Running", "Updating", "Unhealthy", "Behind", "Silent"], empty);
+    for (place, row) in status.iter().flat_map(|status| &status.places).take(PAGE_ROWS) {
+        let listed = |devices, state| {
+            let href = link("/devices", &[("product", product.id.as_str()), ("state", state)]);
+            if devices > 0 { Cell::number(devices).link(href) } else { Cell::number(0) }
+        };
+        let parts = [(Tone::Good, row.running), (Tone::Info, row.updating), (Tone::Bad, row.unhealthy), (Tone::Warn, row.silent)];
+        let all = parts.iter().map(|(_, devices)| devices).sum::<u64>() + row.behind;
+        let desired = Cell::bar(&Bar::new(&parts, all)).note(Vec::from_iter(row.desired.iter().map(String::as_str)).join(", "));
+        let (updating, unhealthy, silent) =
+            (listed(row.updating, "updating"), listed(row.unhealthy, "unhealthy"), listed(row.silent, "silent"));
+        table.row(
+            place,
+            [Cell::text(place), desired, Cell::number(row.running), updating, unhealthy, Cell::number(row.behind), silent],
+        );
+    }
+    table.mention_rest(status.map_or(0, |status| status.places.len()));
+    table
+}
+
 /// A row for each version in each cohort.
-pub fn cohorts(cx: &Context<'_>, product: &Product, census: &Census) -> Table {
+pub fn cohorts(cx: &Context<'_>, product: &Product, census: &ByRelease) -> Table {
     let mut table =
         Table::new("Cohorts", &["Version", "State", "Devices", "Installations", "Actions"], "No release is published.");
     let (index, catalog, total) = (cx.index(), &cx.view.catalog, census.values().sum());

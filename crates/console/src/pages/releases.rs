@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
+use tidegate_admin::CountedStatus;
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{Release, RolloutState};
 use tidegate_replica::{RequestError, Result};
@@ -27,6 +28,9 @@ struct Releases<'a> {
     cohort: &'a str,
     cohorts: Vec<(&'a str, String)>,
     buttons: Vec<Button>,
+    places: Table,
+    findings: Vec<String>,
+    report: String,
     summary: Table,
     freshness: Freshness,
     adoption: Option<TimelineChart>,
@@ -90,7 +94,12 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         return Err(RequestError::NotFound(format!("cohort {id}/{cohort}"), None));
     }
     // The layout says why device data is missing.
-    let census = cx.admin.census(cx.caller, cx.view, &product.id, cx.demand).await.ok();
+    let (status, percent) = match cx.admin.fleet_status(cx.caller, &product.id).await {
+        Ok(CountedStatus::Known(status)) => (Some(status), None),
+        Ok(CountedStatus::Counting(percent)) => (None, Some(percent)),
+        Err(_) => (None, None),
+    };
+    let freshness = Freshness::new(percent, status.as_ref().map_or(cx.view.now, |status| status.as_of), cx.view.now);
     let index = cx.index();
     let own = index.of_product(&product.id).filter(|release| release.cohort.as_str() == cohort);
     let (linked, unlinked): (Vec<_>, Vec<_>) = own.partition(|release| release.linked);
@@ -131,8 +140,11 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         graph: graph(cx, &linked, cohorts.len() > 1),
         cohorts: cohorts.iter().copied().filter(is_listed).map(|name| (name, link(cx.path, &[("cohort", name)]))).collect(),
         drafts,
-        summary: product::cohorts(cx, product, &census.as_ref().map(|scanned| scanned.value.clone()).unwrap_or_default()),
-        freshness: census.map(|scanned| Freshness::of(&scanned, cx.view.now)).unwrap_or_default(),
+        report: link("/report", &[("product", id)]),
+        places: product::places(product, status.as_ref()),
+        findings: status.iter().flat_map(|status| &status.findings).take(SUMMARY_ROWS).map(|it| it.message.clone()).collect(),
+        summary: product::cohorts(cx, product, &status.map(|status| status.releases).unwrap_or_default()),
+        freshness,
         adoption: product::adoption(cx, product),
         holds,
         more: if cx.may_write() { more } else { Vec::new() },

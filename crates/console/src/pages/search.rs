@@ -1,5 +1,6 @@
 //! The search box: leads to the one thing that has this name, or else to a list.
 
+use tidegate_fleet::find_devices;
 use tidegate_model::DeviceKey;
 
 use super::summary::{device_link, rollout_link};
@@ -9,11 +10,9 @@ use crate::response::Reply;
 
 pub fn redirect(cx: &Context<'_>) -> Reply {
     let (text, catalog) = (cx.params.get("q"), &cx.view.catalog);
-    let links = |key: DeviceKey| {
-        let products = catalog.products().keys().filter(|product| {
-            cx.view.fleet_state.last_sighting(product, &key).is_some() || catalog.records().get(product, key.as_str()).is_some()
-        });
-        products.take(2).map(|product| device_link(product, &key)).collect()
+    let links = |name: DeviceKey| {
+        let found = find_devices(catalog, &cx.view.fleet_state, &Vec::from_iter(catalog.products().keys()), &name);
+        found.iter().take(2).map(|(product, key)| device_link(product, key)).collect()
     };
     let devices: Vec<String> = DeviceKey::new(text).map(links).unwrap_or_default();
     let to = match (devices.as_slice(), cx.release(text), cx.product(text)) {

@@ -3,14 +3,14 @@
 //! Most software crashes now and then, and an outage crashes many devices at once. So a single crash is a strike only soon after the
 //! update. A later one makes the gate wait, and becomes a strike if it recurs.
 
+use tidegate_fleet::History;
+use tidegate_fleet::attempt::{Attempt, Moment};
+use tidegate_fleet::bucket::end_of;
 use tidegate_model::{Span, Timestamp};
 
 use super::{Census, Standing, Timing};
 use crate::limits::{FREQUENT_WINDOWS, RECURRENCE_LOOKBACKS, RECURRENCE_MAX, RECURRENCE_WINDOWS};
 use crate::sequential::Weights;
-use tidegate_fleet::History;
-use tidegate_fleet::attempt::{Attempt, Moment};
-use tidegate_fleet::bucket::end_of;
 
 /// A device's crashes that began after the [window](Timing::crash_window).
 #[derive(Clone, Copy)]

@@ -4,6 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::FleetState;
+use tidegate_fleet::index::Name;
+use tidegate_fleet::totals::add_totals;
 use tidegate_model::{Catalog, Outcomes, Product, Release, ReleaseId, RolloutState, Span};
 
 use crate::limits::{
@@ -11,9 +14,6 @@ use crate::limits::{
     SLICED_ATTRIBUTES_MAX, STALL_RATES,
 };
 use crate::sequential::Weights;
-use tidegate_fleet::FleetState;
-use tidegate_fleet::index::Name;
-use tidegate_fleet::totals::add_totals;
 
 /// The habits of a fleet. The default is a fleet about which nothing is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

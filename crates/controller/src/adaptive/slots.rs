@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
+use tidegate_fleet::FleetState;
+use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
 use super::assessment::Outlook;
@@ -22,8 +24,6 @@ use crate::limits::{
     INSTALL_PERCENTILE, OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
-use tidegate_fleet::FleetState;
-use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// The admissions of an adaptive stage at one instant.
 pub(crate) struct Slots<'a> {

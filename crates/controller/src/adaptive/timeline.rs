@@ -1,15 +1,15 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::{Attempt, Outcome};
+use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_model::{Span, Timestamp, cadence};
 
 use super::standing::{Proof, Stall, Standing};
 use super::timing::Timing;
 use crate::contact::{Contact, next_logged_wait};
 use crate::limits::{LOST_AFTER_DEADLINES, PRESENCE_LAG};
-use tidegate_fleet::Ending;
-use tidegate_fleet::attempt::{Attempt, Outcome};
-use tidegate_fleet::bucket::end_of;
-use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
 pub(crate) type Timeline = [Option<(Option<Timestamp>, Standing)>; 5];

@@ -1,5 +1,8 @@
 //! The time limits of a stage, from its policy and from what the gate has learned about the fleet.
 
+use tidegate_fleet::FleetState;
+use tidegate_fleet::attempt::{Baseline, Moment};
+use tidegate_fleet::bucket::end_of;
 use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, pacing, withdrawal};
 
 use super::learned::{Learned, install_time};
@@ -11,9 +14,6 @@ use crate::limits::{
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;
-use tidegate_fleet::FleetState;
-use tidegate_fleet::attempt::{Baseline, Moment};
-use tidegate_fleet::bucket::end_of;
 
 /// The time limits of a stage.
 #[derive(Clone, Copy, Debug, PartialEq)]

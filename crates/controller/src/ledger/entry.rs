@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
+use tidegate_fleet::Ending;
+use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
 use crate::adaptive::control::Counted;
 use crate::adaptive::{Habit, Membership, Scope, Standing};
 use crate::limits::{PREVIOUS_VERSION, SLICE_VALUES_MAX, SLICED_ATTRIBUTES_MAX};
-use tidegate_fleet::Ending;
-use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 
 /// One fact about a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

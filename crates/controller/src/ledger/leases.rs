@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_fleet::index::min_key;
+use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use super::Change;
 use super::candidates::Details;
 use crate::limits::LEASES_PER_STAGE_AGE;
-use tidegate_fleet::index::min_key;
-use tidegate_fleet::limits::SIGHTING_LAG;
 
 /// When the stage opened, and its period.
 type Terms = (Timestamp, Span);

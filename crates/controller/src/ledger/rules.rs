@@ -11,6 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::{Attempt, Baseline};
+use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::known::Known;
+use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 use tidegate_model::missing_files::required;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
@@ -28,11 +33,6 @@ use crate::limits::{IN_PROGRESS_MAX, LEASE_INTERVALS};
 use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
 use crate::{isolation, late, quota};
-use tidegate_fleet::Ending;
-use tidegate_fleet::attempt::{Attempt, Baseline};
-use tidegate_fleet::bucket::end_of;
-use tidegate_fleet::known::Known;
-use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 
 /// Everything that is known about one device and one release.
 pub(crate) struct DeviceRow<'a> {

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use tidegate_fleet::Ending;
+use tidegate_fleet::totals::add_outcomes;
 use tidegate_model::{Catalog, Exposure, Held, Release, RolloutState, withdrawal};
 
 use super::entry::{CountedAttempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
@@ -14,8 +16,6 @@ use crate::held_mark::{LOST_PROVEN, slice_of};
 use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
 use crate::{proven, silence};
-use tidegate_fleet::Ending;
-use tidegate_fleet::totals::add_outcomes;
 
 pub(super) fn of(
     catalog: &Catalog,

@@ -6,14 +6,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::join::join;
+use tidegate_fleet::known::LOOKUP_COST_ROWS;
 use tidegate_model::{CohortId, DeviceKey, Release, ReleaseId};
 
 use super::tracked::{Cursor, Tracked};
 use crate::fleet::Fleet;
 use crate::ledger::Change;
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::join::join;
-use tidegate_fleet::known::LOOKUP_COST_ROWS;
 
 /// The rows that may still be read. A lookup counts as [`LOOKUP_COST_ROWS`].
 pub(super) struct Budget(pub(super) u64);

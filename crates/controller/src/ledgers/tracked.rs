@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::index::min_key;
+use tidegate_fleet::known::Loaded;
 use tidegate_model::{CohortId, DeviceKey, Release, Timestamp};
 
 use crate::fleet::Fleet;
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::index::min_key;
-use tidegate_fleet::known::Loaded;
 
 /// How far a scan in key order has come.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

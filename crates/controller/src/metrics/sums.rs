@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::{Metrics, Sample};
 use tidegate_model::metrics::UNIT;
 use tidegate_model::{Span, Timestamp};
 
 use super::Limit;
 use crate::limits::{METRIC_AGES, METRIC_LASTING_SOAKS};
-use tidegate_fleet::{Metrics, Sample};
 
 /// How one device takes part.
 pub(crate) struct Contribution<'a> {

@@ -3,12 +3,14 @@
 use std::collections::VecDeque;
 
 use tidegate_eligibility::Membership;
+use tidegate_fleet::LastCheck;
+use tidegate_fleet::census::Signs;
+use tidegate_fleet::known::{Known, Loaded};
+use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 use tidegate_model::{CohortId, DeviceKey, Product, ProductId};
 
 use super::Inputs;
 use crate::limits::QUERY_STEP_ROWS;
-use tidegate_fleet::known::{Known, Loaded};
-use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 
 /// Visits devices by product and key.
 pub struct Cursor {
@@ -23,15 +25,15 @@ impl Cursor {
     }
 
     /// Visits the next devices, like [`Scan::step`](super::Scan::step).
-    pub fn next_devices(&mut self, inputs: Inputs<'_>, mut visit: impl FnMut(&ProductId, KnownDevice)) -> Option<u64> {
+    pub fn next_devices(&mut self, inputs: Inputs<'_>, mut visit: impl FnMut(&ProductId, KnownDevice, LastCheck)) -> Option<u64> {
         self.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
-            visit(&product.id, to_known_device(known, cohort))
+            visit(&product.id, to_known_device(known, cohort), LastCheck::of(inputs.catalog, known))
         })
     }
 
     pub(super) fn advance(
         &mut self,
-        Inputs { catalog, fleet_state, .. }: Inputs<'_>,
+        Inputs { catalog, fleet_state, now }: Inputs<'_>,
         filter: &DeviceFilter,
         mut visit: impl FnMut(&Product, &Known<'_>, Option<&CohortId>),
     ) -> Option<u64> {
@@ -44,7 +46,7 @@ impl Cursor {
             for device in devices.skip_while(|device| Some(&device.key) == last.as_ref()) {
                 let known = device.known();
                 let cohort = membership.cohort_of(known.record, &known);
-                if filter.admits(&known, cohort) {
+                if filter.admits(&known, cohort, || Signs::of(product, known.seen).condition(product, now)) {
                     visit(product, &known, cohort);
                 }
                 rows += 1;

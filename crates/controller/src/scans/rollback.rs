@@ -3,7 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
-use tidegate_eligibility::{Reason, Request, Snapshot, copies, decide};
+use tidegate_eligibility::{Reason, Snapshot, copies};
+use tidegate_fleet::Ending;
+use tidegate_fleet::LastCheck;
+use tidegate_fleet::known::Known;
+use tidegate_fleet::known_devices::DeviceFilter;
+use tidegate_fleet::{FleetState, Seen, Software};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Product, Release, ReleaseId, Span, Timestamp, cadence, named_enum};
 
@@ -13,17 +18,12 @@ use crate::limits::{
     OVERDUE_INTERVALS, ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS,
 };
 use crate::rollbacks::has_failed_since;
-use tidegate_fleet::Ending;
-use tidegate_fleet::facts::SERVER_ATTRIBUTES;
-use tidegate_fleet::known::Known;
-use tidegate_fleet::known_devices::{DeviceFilter, to_known_device};
-use tidegate_fleet::{FleetState, Seen};
 
 named_enum! {
     /// Where a device stands that has installed or attempted a release which is rolled back.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Return {
-        /// It no longer has the release.
+        /// It has been in contact since the rollback began, and does not have the release.
         Back = "BACK",
         /// It is installing, or will be offered the old version at its next check.
         Pending = "PENDING",
@@ -37,6 +37,8 @@ named_enum! {
         Offline = "OFFLINE",
         /// It began to install the release long ago, and still checks with its old version.
         Unfinished = "UNFINISHED",
+        /// It was offered the old version, but does not say which one it runs.
+        Unconfirmed = "UNCONFIRMED",
         /// It began to install the release or the old version, and has reported no outcome. It may be broken.
         Silent = "SILENT",
         /// The old version failed on it, or it refused that.
@@ -95,7 +97,7 @@ impl Return {
     /// Whether it may still go back without help, at a time that nobody can tell.
     #[must_use]
     pub fn is_delayed(self) -> bool {
-        matches!(self, Self::Offline | Self::Unfinished)
+        matches!(self, Self::Offline | Self::Unfinished | Self::Unconfirmed)
     }
 
     /// Why a device is not expected to go back, as the rest of a sentence about it.
@@ -110,6 +112,7 @@ impl Return {
             Self::Unfinished => {
                 Some("still checks with its old version, but has not finished installing the release; it goes back if it does")
             }
+            Self::Unconfirmed => Some("was offered the old version, but its checks do not say which one it runs"),
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
             Self::Failed => Some("has failed on the old version, or refused it"),
             Self::NotStarted => {
@@ -210,8 +213,12 @@ impl Subject {
             seen.runs.as_ref().is_some_and(|runs| self.targets.contains(runs) && seen.offer_of(runs).is_some_and(is_since));
         let was_sent_back =
             was_sent_back && seen.history.previous.as_ref().is_some_and(|previous| self.releases.contains(previous));
-        if bad.is_none() && attempts.is_empty() && !was_sent_back {
-            return None;
+        // It may have fetched the release without a report.
+        let was_offered = seen.offered.as_ref().is_some_and(|offered| self.releases.contains(offered));
+        if bad.is_none() && attempts.is_empty() && !was_sent_back && !was_offered {
+            let is_sent_back =
+                seen.offered.as_ref().is_some_and(|id| self.targets.contains(id)) && seen.offered_at.is_some_and(is_since);
+            return (is_sent_back && seen.software() == Software::Unreported).then_some((Return::Unconfirmed, Reason::Withdrawn));
         }
         let is_target_unhealthy = known.attribute(UNHEALTHY_ATTRIBUTE).is_some_and(|id| self.targets.contains(id));
         let needs_target = bad.is_some() || seen.runs.as_ref().is_none_or(|runs| self.targets.contains(runs));
@@ -242,11 +249,22 @@ impl Subject {
             let has_not_tried = |id| {
                 fleet_state.attempt(id, known.key).is_none_or(|it| !needs_target && (it.outcomes.is_empty() || !has_left_since))
             };
-            let is_unaffected = state == Return::Back && !was_sent_back && self.own.iter().all(has_not_tried);
+            let is_unconfirmed =
+                was_offered && seen.offered.as_ref().and_then(|id| self.withdrawn_at(id)) > Some(seen.checked_at());
+            let state = match state {
+                Return::Back if is_unconfirmed && self.is_overdue(seen.at, self.patience_with(product, seen), now) => {
+                    Return::Offline
+                }
+                Return::Back if is_unconfirmed => Return::Pending,
+                state => state,
+            };
+            let has_own_offer = needs_target && seen.offered.as_ref().is_some_and(|offered| self.own.contains(offered));
+            let is_unaffected = state == Return::Back && !was_sent_back && !has_own_offer && self.own.iter().all(has_not_tried);
             return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };
-        let reason = self.next_reason(product.id.as_str(), known, cohort, now);
-        let is_overdue = |last| self.is_overdue(last, self.time_for(OVERDUE_INTERVALS, product, seen).max(self.patience), now);
+        let reason =
+            LastCheck::of(self.snapshot.catalog(), known).reason(&self.snapshot, (product.id.as_str(), known.key.as_str()), now);
+        let is_overdue = |last| self.is_overdue(last, self.patience_with(product, seen), now);
         let state = match reason {
             // It finds out in its window whether the signature allows it now.
             Reason::HoldWindow if seen.history.has_refused => Return::Window,
@@ -259,7 +277,7 @@ impl Subject {
             _ if reason.is_offer() && reason != Reason::OfferOverride => {
                 let reports = self.targets.iter().filter_map(|target| fleet_state.attempt(target, known.key)?.reported_at);
                 let began_at = reports.filter(|at| is_since(*at)).max();
-                let offered_at = seen.offered_at.filter(|at| is_since(*at));
+                let offered_at = seen.offered_at.filter(|at| self.withdrawn_at(bad).is_some_and(|since| *at >= since));
                 // Clearing its failures has emptied its attempt, so it has begun before.
                 let was_cleared = self
                     .targets
@@ -278,6 +296,11 @@ impl Subject {
             _ => Return::Blocked, // Its reason code says by what.
         };
         Some((state, reason))
+    }
+
+    /// When the rollback of one of the releases began. That can be an earlier rollback than this one.
+    fn withdrawn_at(&self, release: &ReleaseId) -> Option<Timestamp> {
+        withdrawal::rollback_since(&self.snapshot.catalog().releases().get(release)?.body.rollout)
     }
 
     /// The withdrawn release that a device runs under another cohort's ID, because it has changed cohorts: it is now in the cohort of
@@ -307,7 +330,7 @@ impl Subject {
     /// Whether the device has survived the installation that it reported. Once the release is withdrawn, nodes may pass on only one of
     /// its checks an hour.
     fn still_checks(&self, seen: &Seen, reported_at: Timestamp, limit: Span, now: Timestamp) -> bool {
-        let checked_at = seen.checks.map_or(seen.at, |checks| checks.last_at);
+        let checked_at = seen.checked_at();
         let silent_at = checked_at.plus(limit);
         checked_at >= reported_at.plus(ROLLBACK_INSTALL_MIN)
             && silent_at >= self.since.unwrap_or(now)
@@ -339,6 +362,11 @@ impl Subject {
     fn time_for(&self, checks: u64, product: &Product, seen: &Seen) -> Span {
         let interval = seen.checks.and_then(|checks| checks.cadence.usual()).or(product.check_interval());
         interval.unwrap_or(POLL_INTERVAL_DEFAULT).times(checks).min(self.patience.max(withdrawal::PATIENCE_DEFAULT))
+    }
+
+    /// For how long a device may stay away before it is offline.
+    fn patience_with(&self, product: &Product, seen: &Seen) -> Span {
+        self.time_for(OVERDUE_INTERVALS, product, seen).max(self.patience)
     }
 
     fn is_overdue(&self, last: Timestamp, limit: Span, now: Timestamp) -> bool {
@@ -377,24 +405,5 @@ impl Subject {
             return false;
         };
         epoch(target) < epoch(bad).max(known.record.map_or(0, |record| record.security_epoch()))
-    }
-
-    fn next_reason(&self, product: &str, known: &Known<'_>, cohort: Option<&CohortId>, now: Timestamp) -> Reason {
-        let device = to_known_device(known, cohort);
-        let runs = device.runs.as_ref().and_then(|id| self.snapshot.catalog().releases().get(id)).map(|stored| &stored.body);
-        let attributes = device.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let attributes = attributes.filter(|(name, _)| !SERVER_ATTRIBUTES.contains(name));
-        let attributes: Vec<_> = attributes.chain(device.reported_cohort.iter().map(|id| ("cohort", id.as_str()))).collect();
-        let tags: Vec<&str> = device.tags.iter().map(String::as_str).collect();
-        let request = Request {
-            product,
-            device: Some(device.key.as_str()),
-            release: runs.map(|release| release.id.as_str()),
-            bundle: runs.map(|release| release.bundle.as_str()),
-            attributes: &attributes,
-            tags: &tags,
-            ..Request::default()
-        };
-        decide(&self.snapshot, &request, now).reason
     }
 }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_fleet::known::Known;
+use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 use tidegate_model::{CohortId, DeviceKey, ProductId, ReleaseId, Timestamp, named_enum};
 
 use super::status::Exceptions;
 use super::{Cursor, DeviceStatus, Inputs, Scan};
 use crate::limits::SEARCH_HITS_MAX;
-use tidegate_fleet::known::Known;
-use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 
 /// Conditions that a device must all match.
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,8 @@ use tidegate_model::{
 };
 
 use super::Inputs;
-use crate::silence::silent_after;
 use tidegate_fleet::FleetState;
+use tidegate_fleet::census::{Condition, Signs};
 use tidegate_fleet::index::min_key;
 use tidegate_fleet::known::Known;
 
@@ -18,6 +18,8 @@ named_enum! {
     pub enum DeviceStatus {
         /// Its record says so.
         Decommissioned = "decommissioned",
+        /// Its software is down or half installed, or keeps crashing.
+        Unhealthy = "unhealthy",
         /// Its last installation failed.
         Failed = "failed",
         /// An operator's hold names it.
@@ -65,17 +67,14 @@ impl Exceptions {
             let successes = [Some(release), runs].into_iter().flatten();
             successes.filter_map(|release| fleet_state.attempt(release, known.key)?.healthy_since()).all(|since| since < *at)
         };
-        match known.seen {
+        match Signs::of(product, known.seen).condition(product, now) {
             _ if known.record.is_some_and(|record| record.state() == DeviceState::Decommissioned) => DeviceStatus::Decommissioned,
+            Condition::Unhealthy => DeviceStatus::Unhealthy,
             _ if self.failures.get(known.key).is_some_and(is_unresolved) => DeviceStatus::Failed,
             _ if self.held.contains(known.key) => DeviceStatus::Held,
-            None => DeviceStatus::Silent,
-            Some(seen) if seen.at.plus(silent_after(product)) <= now => DeviceStatus::Silent,
-            Some(seen) => {
-                let is_current = |release| seen.offered.as_ref().is_none_or(|offered| offered == release);
-                let mut open = seen.open_attempts.iter().filter(|open| seen.runs.as_ref() != Some(&open.release));
-                if open.any(|open| is_current(&open.release)) { DeviceStatus::Updating } else { DeviceStatus::Healthy }
-            }
+            Condition::Departed | Condition::Silent => DeviceStatus::Silent,
+            Condition::Updating => DeviceStatus::Updating,
+            Condition::Healthy => DeviceStatus::Healthy,
         }
     }
 }

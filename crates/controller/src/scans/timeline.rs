@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::known::Loaded;
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 
 use super::{Inputs, Scan};
 use crate::device_outcomes::{DeviceOutcomes, count_outcomes};
 use crate::limits::{MODEL_ATTRIBUTE, QUERY_STEP_ROWS, TIMELINE_MODELS_MAX, TIMELINE_POINTS_MAX};
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::known::Loaded;
 
 /// The attempts that are still stored.
 #[derive(Clone, Debug, Default)]

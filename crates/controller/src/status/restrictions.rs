@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::{Membership, Reason, counts_as_required};
+use tidegate_fleet::FleetState;
+use tidegate_fleet::known::Loaded;
 use tidegate_model::environment::is_within;
 use tidegate_model::{
     BundleId, Catalog, CohortId, Hold, HoldKind, HoldScope, ObjectRef, OverrideTarget, ProductId, Release, ReleaseId,
@@ -13,8 +15,6 @@ use super::cause::{Cause, Condition};
 use crate::freeze::Freezes;
 use crate::hold_origin::HoldOrigin;
 use crate::limits::STATUS_PINNED_DEVICES_MAX;
-use tidegate_fleet::FleetState;
-use tidegate_fleet::known::Loaded;
 
 /// The restrictions that are in force.
 #[derive(Default)]

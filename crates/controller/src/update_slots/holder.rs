@@ -1,15 +1,15 @@
 //! What a device does with its update slot.
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::limits::SIGHTING_LAG;
+use tidegate_fleet::{FleetState, Seen};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp};
 
 use crate::contact::{Contact, silence_limit};
 use crate::limits::OVERDUE_INTERVALS;
-use tidegate_fleet::Ending;
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::limits::SIGHTING_LAG;
-use tidegate_fleet::{FleetState, Seen};
 
 /// The state of a device that has a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

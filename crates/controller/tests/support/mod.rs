@@ -353,6 +353,7 @@ impl Runner {
     pub fn offers(&mut self, devices: std::ops::Range<usize>, attributes: &[(&str, &str)], release: Option<&str>) -> &mut Self {
         for number in devices {
             let sighting = Sighting {
+                report: None,
                 product: os(),
                 device: key(&format!("d{number}")),
                 attributes: attributes.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),

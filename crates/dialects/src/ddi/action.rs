@@ -1,17 +1,19 @@
 //! The state machine of a DDI action.
 
+use tidegate_model::Timestamp;
 use tidegate_proto::device::v1::{FailurePhase, InstallEventKind};
 
-use super::{DdiAction, DdiActionState as State, DdiDevice, Feedback, not_undone, phase};
+use super::messages::{INCREMENTAL, append_messages, is_mute, was_incremental};
+use super::{DdiAction, DdiActionState as State, DdiDevice, Feedback, not_undone};
 use crate::Offer;
 
-/// Messages stored per action; older ones are dropped.
-const MESSAGES_MAX: usize = 10;
-/// Longer messages are truncated.
-const MESSAGE_BYTES_MAX: usize = 512;
+/// Clients read the ID of an action into an `int`.
+const ID_MAX: u32 = 0x7fff_ffff;
+/// IDs count the seconds since 2026 began.
+const ID_EPOCH: Timestamp = Timestamp::from_secs(1_767_225_600);
 
-/// The first message of an action whose file is an incremental package. It is never dropped.
-const INCREMENTAL: &str = "incremental package";
+/// SWUpdate sends one of these after a reboot, to whichever action its next poll shows.
+const BOOT_OUTCOMES: [&str; 2] = ["Update Installed.", "Update Failed."];
 
 /// The current offer to a device, with what decides whether it becomes an action.
 #[derive(Clone, Copy, Debug)]
@@ -116,10 +118,32 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
     device.has_told = false;
 }
 
-/// The ID of the device's next action. Clients read it into an `int`.
+/// Chooses the ID of the device's next action by the clock. Zephyr's client reports success at once for the ID that it installed last,
+/// and may have got that from another server, or from this one before a restore or `device forget`.
+pub fn reserve_id(device: &mut DdiDevice, now: Timestamp) {
+    if open(device).is_none() && device.reserved_action_id <= last_id(device) {
+        let seconds = u32::try_from(now.since(ID_EPOCH).as_millis() / 1_000).unwrap_or(0) % ID_MAX;
+        device.reserved_action_id = next_id(device).max(seconds);
+    }
+}
+
+/// The ID of the device's next action.
 #[must_use]
 pub fn next_id(device: &DdiDevice) -> u32 {
-    device.action.as_ref().map_or(0, |last| last.id) % 0x7fff_ffff + 1
+    (last_id(device) % ID_MAX + 1).max(device.reserved_action_id)
+}
+
+fn last_id(device: &DdiDevice) -> u32 {
+    device.action.as_ref().map_or(0, |last| last.id)
+}
+
+/// Whether feedback is about the deployment of another server, such as the one that has moved the device here.
+fn is_foreign(device: &DdiDevice, id: u32, feedback: &Feedback) -> bool {
+    let is_boot_outcome = feedback.details.iter().any(|text| BOOT_OUTCOMES.contains(&text.as_str()));
+    match &device.action {
+        None => feedback.execution == "closed",
+        Some(action) => action.id == id && is_cancelable(action) && is_boot_outcome,
+    }
 }
 
 /// Whether this is the ID of an action that only downloads. Such an action is not stored, so no feedback on it reaches a gate.
@@ -144,6 +168,10 @@ pub fn restart(device: &mut DdiDevice, id: u32) {
 
 /// Applies feedback on a deployment.
 pub fn apply_feedback(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
+    // After a refusal, the client would repeat it for ever.
+    if is_foreign(device, id, feedback) {
+        return FeedbackResult::Applied { event: None };
+    }
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else {
         let is_known = device.installed.as_ref().is_some_and(|action| action.id >= id)
             || device.action.as_ref().is_some_and(|action| action.id > id);
@@ -184,10 +212,11 @@ pub fn apply_cancel_feedback(device: &mut DdiDevice, id: u32, feedback: &Feedbac
     }
     // Zephyr's client writes no message, and reports nothing before its reboot. It confirms a cancellation although it has installed the
     // action, and newer ones then call the cancellation failed.
-    let is_mute = feedback.details.is_empty() && action.messages.len() == usize::from(was_incremental(action));
-    if is_mute && feedback.execution == "closed" && action.state() == State::Canceling {
+    if feedback.details.is_empty() && feedback.execution == "closed" && action.state() == State::Canceling && is_mute(action) {
         action.set_state(State::Canceled);
         not_undone::record(device);
+        // Its `version` may show what it runs.
+        device.has_told = false;
         return FeedbackResult::Applied { event: Some(InstallEventKind::Deferred) };
     }
     append_messages(action, &feedback.details);
@@ -223,20 +252,6 @@ fn record_success(device: &mut DdiDevice) {
         device.has_told = false;
         device.not_undone.clear();
     }
-}
-
-fn append_messages(action: &mut DdiAction, details: &[String]) {
-    action.set_phase(phase::shown_by(details).unwrap_or(action.phase()));
-    let short =
-        |text: &String| text.char_indices().take_while(|(at, _)| *at < MESSAGE_BYTES_MAX).map(|(_, letter)| letter).collect();
-    action.messages.extend(details.iter().map(short));
-    let surplus = action.messages.len().saturating_sub(MESSAGES_MAX);
-    let first = usize::from(was_incremental(action));
-    action.messages.drain(first..first + surplus);
-}
-
-fn was_incremental(action: &DdiAction) -> bool {
-    action.messages.first().is_some_and(|message| message == INCREMENTAL)
 }
 
 #[cfg(test)]
@@ -361,7 +376,7 @@ mod tests {
     #[test]
     fn the_messages_of_a_client_tell_the_phase_of_its_failure() {
         use FailurePhase::{Boot, Download, Install, Verify};
-        let noise = ["Waiting for requests..."; 2 * MESSAGES_MAX];
+        let noise = ["Waiting for requests..."; 2 * crate::ddi::messages::MESSAGES_MAX];
         let swupdate = |error| [&[error][..], &noise, &["Installing Update Chunk Artifacts failed."]].concat();
         for (messages, phase) in [
             (vec!["Download failed: Timeout was reached"], Download),

@@ -6,6 +6,7 @@ use tidegate_model::Catalog;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 
 use super::DdiDevice;
+use super::messages::is_mute;
 
 /// Attempts that are stored for a device; the oldest is dropped.
 const ATTEMPTS_MAX: usize = 4;
@@ -20,9 +21,14 @@ pub(crate) fn record(device: &mut DdiDevice) {
     device.not_undone.drain(..device.not_undone.len().saturating_sub(ATTEMPTS_MAX));
 }
 
-/// The release of such an attempt whose devices are being sent back.
+/// The release of such an attempt whose devices are being sent back. That can be the open action, until the device says otherwise.
 pub(crate) fn rolled_back<'d>(catalog: &Catalog, device: &'d DdiDevice) -> Option<&'d String> {
-    device.not_undone.iter().find(|id| catalog.releases().get(id.as_str()).is_some_and(|it| it.body.rollout.revert_to.is_some()))
+    let open = device.action.iter().filter(|action| is_mute(action)).map(|action| &action.release);
+    device
+        .not_undone
+        .iter()
+        .chain(open)
+        .find(|id| catalog.releases().get(id.as_str()).is_some_and(|it| it.body.rollout.revert_to.is_some()))
 }
 
 /// The attribute with which a check names such an attempt.

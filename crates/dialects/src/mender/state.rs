@@ -20,6 +20,10 @@ const PROOF: &str = "tidegate.mender.proof";
 /// A client appends this to the name of an artifact that has failed, if its update module could not roll back.
 const INCONSISTENT: &str = "_INCONSISTENT";
 
+/// What clients log if the signature of an artifact is missing or wrong.
+const SIGNATURE_ERRORS: [&str; 4] =
+    ["no signature file found", "invalid signature", "failed to verify message", "Signature verification Error"];
+
 /// The device has authenticated with another key before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OtherKey;
@@ -136,6 +140,18 @@ pub fn poll(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) -> Option
     }
     action::decide(device, wanted);
     action::open(device).map(|action| action.id)
+}
+
+/// Applies the log of a failed deployment, and returns the kind of the event that carries it. A client checks the signature while it
+/// downloads, so only the log shows that the release was at fault. Any other log gets a kind that no gate counts.
+pub fn apply_log(device: &mut DdiDevice, id: u32, log: &str) -> Option<InstallEventKind> {
+    let action = device.action.as_mut().filter(|action| action.id == id && action.state() == State::Failed)?;
+    let is_refused = SIGNATURE_ERRORS.iter().any(|error| log.contains(error));
+    if is_refused && matches!(action.phase(), FailurePhase::Download | FailurePhase::Verify) {
+        action.set_phase(FailurePhase::Verify);
+        return Some(InstallEventKind::Failed);
+    }
+    Some(InstallEventKind::Offered)
 }
 
 /// A status report.
@@ -271,6 +287,23 @@ mod tests {
             ("failure", FailurePhase::Install),
         ] {
             assert_eq!(action::failed(&after(statuses)).map(action::failure_phase), Some(phase), "{statuses}");
+        }
+    }
+
+    #[test]
+    fn the_log_tells_a_refused_signature_from_a_broken_download() {
+        for (log, kind, phase) in [
+            (
+                "Signature verification Error: Wrong manifest signature or wrong key",
+                InstallEventKind::Failed,
+                FailurePhase::Verify,
+            ),
+            ("reader: expecting signed artifact, but no signature file found", InstallEventKind::Failed, FailurePhase::Verify),
+            ("unexpected EOF", InstallEventKind::Offered, FailurePhase::Download),
+        ] {
+            let mut device = after("downloading failure");
+            assert_eq!(apply_log(&mut device, 1, log), Some(kind), "{log}");
+            assert_eq!(action::failed(&device).map(action::failure_phase), Some(phase), "{log}");
         }
     }
 

@@ -1,10 +1,8 @@
 //! Desktop updaters that fetch a description of one release: Tauri, cargo-packager and electron-updater.
 
 use http::StatusCode;
-use tidegate_check::{Query, RequiredReleases};
-use tidegate_dialects::{electron, segments, tauri, usable};
-use tidegate_model::platform::Platform;
-use tidegate_model::{Bundle, CohortId, Protocol, Updater};
+use tidegate_dialects::{electron, segments, tauri};
+use tidegate_model::{CohortId, Protocol, Updater};
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::problem::{HttpResult, Refusal};
@@ -17,8 +15,7 @@ pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<
     let request = tauri::parse_request(parts, header(http.headers, DEVICE_ID))?;
     let update = handler.with_snapshot(http, |view| {
         handler.product(view.catalog(), &request.product, Protocol::Tauri)?;
-        let verdict = view
-            .check_if(&request, Updater::Tauri.abilities(), |offer| usable(offer.artifacts(), Protocol::Tauri).next().is_some());
+        let verdict = view.check(Updater::Tauri, &request);
         Some(verdict.offer.and_then(|offer| tauri::response(&request, &offer)))
     });
     Ok(match update.await?.ok_or(Refusal::UnknownProduct)? {
@@ -44,13 +41,7 @@ pub(super) async fn electron(handler: &ProtocolHandler<'_>, http: &ProtocolReque
         if let Some(own) = channel.clone().filter(|_| product.default_cohort.as_ref() == Some(named)).and_then(find) {
             request.attributes.iter_mut().filter(|(name, _)| name == "cohort").for_each(|(_, value)| *value = own.to_string());
         }
-        let platform = Platform::of_device(|name| request.attribute(name));
-        let can_install = &|bundle: &Bundle| !electron::listed(&platform.select(&bundle.artifacts)).is_empty();
-        let verdict = view.check(
-            &request,
-            Query::UpdateFromAnyVersion { required: RequiredReleases::Pass, can_install },
-            Updater::Electron.abilities(),
-        );
+        let verdict = view.check(Updater::Electron, &request);
         Some(electron::response(verdict.offer.as_ref()))
     });
     Ok(tagged(http.headers, "text/yaml; charset=utf-8", file.await?.ok_or(Refusal::NotFound)?))

@@ -4,7 +4,7 @@ use http::StatusCode;
 use http::header::ACCEPT;
 use tidegate_dialects::cincinnati::{self, Form};
 use tidegate_eligibility::Reason;
-use tidegate_model::{Catalog, CohortId, Product, Protocol};
+use tidegate_model::{Catalog, CohortId, Product, Protocol, Updater};
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::problem::HttpResult;
@@ -26,9 +26,12 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let graph = handler
         .with_snapshot(http, |view| {
             let product = product(handler, view.catalog(), &request.cohort)?;
-            let decided = view.check_if(&request.to_check(product.id.as_str()).ok()?, Default::default(), |offer| {
-                request.payload_of(offer).is_some()
-            });
+            let check = request.to_check(product.id.as_str()).ok()?;
+            let mut decided = view.ask(Updater::Cincinnati, &check, Updater::Cincinnati.abilities());
+            if decided.offer.take_if(|offer| request.payload_of(offer).is_none()).is_some() {
+                decided.reason = Reason::NotAvailable;
+            }
+            view.record(Updater::Cincinnati, &check, &decided);
             let dead_end = (decided.reason == Reason::DeadEnd).then(|| decided.reason.meaning());
             Some(request.response(decided.offer.as_ref(), dead_end))
         })

@@ -4,12 +4,12 @@ mod authentication;
 
 use http::header::AUTHORIZATION;
 use http::{Method, Response, StatusCode};
-use tidegate_check::{CheckRequest, Query, Reason, RequiredReleases, Verdict};
-use tidegate_dialects::ddi::{DdiActionState, DdiDevice};
+use tidegate_check::{CheckRequest, Verdict};
+use tidegate_dialects::ddi::DdiDevice;
 use tidegate_dialects::mender::state::{self, Reply, Status};
 use tidegate_dialects::mender::{self, Resource, Session};
-use tidegate_model::{Bundle, DeviceKey, Digest, Product, ProductId, Updater};
-use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_model::{DeviceKey, Digest, Product, ProductId, Updater};
+use tidegate_proto::device::v1::InstallEvent;
 use tidegate_signing::secret_hash;
 
 use super::register::{self, ATTEMPTS_MAX, BUSY, Register};
@@ -156,13 +156,7 @@ impl Device<'_, '_> {
 
     fn decide<'v>(&self, view: &'v SnapshotView<'_>, device: &DdiDevice) -> Result<(CheckRequest, Verdict<'v>), Refusal> {
         let request = state::check_request(view.catalog(), self.product.as_str(), self.key.as_str(), device)?;
-        let can_install =
-            &|bundle: &Bundle| bundle.artifacts.iter().any(|file| mender::artifact(std::slice::from_ref(file)).is_some());
-        let query = Query::UpdateFromAnyVersion { required: RequiredReleases::Install, can_install };
-        let mut verdict = view.decide(&request, query, Updater::Mender.abilities());
-        if verdict.offer.take_if(|offer| mender::artifact(offer.artifacts()).is_none()).is_some() {
-            verdict.reason = Reason::NotAvailable;
-        }
+        let verdict = view.ask(Updater::Mender, &request, Updater::Mender.abilities());
         Ok((request, verdict))
     }
 
@@ -176,7 +170,7 @@ impl Device<'_, '_> {
             state::set_attributes(device, provides, false);
         }
         let (request, verdict) = self.decide(view, device)?;
-        view.record(&request, &verdict);
+        view.record(Updater::Mender, &request, &verdict);
         let offer = verdict.offer.map(|offer| view.with_token(self.product.as_str(), offer));
         let wanted = offer.as_ref().map(|offer| register::current_offer(*state, (product, &self.key, device), offer));
         let action = state::poll(device, wanted.as_ref());
@@ -200,12 +194,10 @@ impl Device<'_, '_> {
         ))
     }
 
-    /// The log follows the failure. It is recorded under a kind that no gate counts.
-    fn log(&self, device: &DdiDevice, id: u32, log: &str) -> Step {
-        let failed = device.action.as_ref().filter(|action| action.id == id && action.state() == DdiActionState::Failed);
-        let event = failed.map(|action| {
-            register::event(LOG, (self.product.as_str(), self.key.as_str()), action, InstallEventKind::Offered, log)
-        });
+    /// The log follows the failure.
+    fn log(&self, device: &mut DdiDevice, id: u32, log: &str) -> Step {
+        let (kind, ids) = (state::apply_log(device, id, log), (self.product.as_str(), self.key.as_str()));
+        let event = kind.zip(device.action.as_ref()).map(|(kind, action)| register::event(LOG, ids, action, kind, log));
         Ok((empty(StatusCode::NO_CONTENT), event.map(|event| InstallEvent { code: LOG.to_owned(), ..event })))
     }
 }

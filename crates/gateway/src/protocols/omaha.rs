@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use http::header::ETAG;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use http_body_util::BodyExt as _;
-use tidegate_check::{Offer, Query, Verdict, limited};
+use tidegate_check::{Query, Verdict, limited};
 use tidegate_dialects::omaha::{App, AppResponse, CupKey, CupQuery, Form, OmahaRequest};
-use tidegate_dialects::{usable, version_of};
+use tidegate_dialects::version_of;
 use tidegate_model::updater::Abilities;
-use tidegate_model::{Catalog, Product, Protocol};
+use tidegate_model::{Catalog, Product, Protocol, Updater};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use super::{ProtocolHandler, ProtocolRequest, event_id};
@@ -128,13 +128,11 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, app: &App) -
 /// `None` for an unknown app or an invalid request.
 fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &App) -> Option<Verdict<'v>> {
     let check = app.to_check(product(handler, view.catalog(), app)?.id.as_str()).ok()?;
-    let has_file = |offer: &Offer<'_>| usable(offer.artifacts(), Protocol::Omaha).next().is_some();
-    let abilities = Abilities { asks_user: app.is_on_demand, ..Abilities::default() };
-    Some(if app.has_updatecheck {
-        view.check_if(&check, abilities, has_file)
-    } else {
-        view.decide(&check, Query::Update, abilities)
-    })
+    let verdict = view.ask(Updater::Omaha, &check, Abilities { asks_user: app.is_on_demand, ..Abilities::default() });
+    if app.has_updatecheck {
+        view.record(Updater::Omaha, &check, &verdict);
+    }
+    Some(verdict)
 }
 
 /// Converts an app's events. They probably concern the offered release, or the running one after the update.

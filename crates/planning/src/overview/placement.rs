@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::scans::Census;
+use tidegate_fleet::status::ByRelease;
 use tidegate_model::{Catalog, CohortId, Release, ReleaseId, board, version_of};
 
 /// Devices, counted in the cohort that they are in.
@@ -16,7 +16,7 @@ pub struct Placement<'c> {
 
 impl<'c> Placement<'c> {
     /// `releases` are those of the census's product, oldest first. Devices on an unknown release are left out.
-    pub fn of(catalog: &'c Catalog, releases: impl Iterator<Item = &'c Release>, census: &'c Census) -> Self {
+    pub fn of(catalog: &'c Catalog, releases: impl Iterator<Item = &'c Release>, census: &'c ByRelease) -> Self {
         let version = |release: &'c Release| version_of(catalog, release).map_or(release.id.as_str(), |it| it.as_str());
         let published = BTreeMap::from_iter(releases.filter(|it| it.linked).map(|it| ((&it.cohort, version(it)), &it.id)));
         let mut placement = Self::default();

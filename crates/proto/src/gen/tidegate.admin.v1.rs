@@ -6908,6 +6908,9 @@ pub struct CheckForUpdateRequest {
     /// Decide as of this instant, on the present catalog; left out: now. The answer is then hypothetical.
     #[prost(int64, optional, tag = "2")]
     pub at_ms: ::core::option::Option<i64>,
+    /// Decide as for a client of this protocol, such as `mender`; empty for Tidegate's own.
+    #[prost(string, tag = "3")]
+    pub protocol: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CheckForUpdateResponse {
@@ -8781,6 +8784,9 @@ pub struct ListKnownDevicesRequest {
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "7")]
     pub consistency: i32,
+    /// As in DeviceView.
+    #[prost(string, optional, tag = "8")]
+    pub condition: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListKnownDevicesResponse {
@@ -8828,6 +8834,208 @@ pub struct KnownDevice {
     >,
     #[prost(string, repeated, tag = "7")]
     pub tags: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its own name for software that has no release. In a DeviceView, also the version of its release.
+    #[prost(string, tag = "8")]
+    pub version: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DescribeDeviceRequest {
+    /// A device key. If no device has it, a host name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Absent: every product that the caller may read.
+    #[prost(string, optional, tag = "2")]
+    pub product: ::core::option::Option<::prost::alloc::string::String>,
+    /// The number of recent events, at most 1,000. With 0, there is no last error either.
+    #[prost(uint32, tag = "3")]
+    pub events: u32,
+    #[prost(enumeration = "Consistency", tag = "4")]
+    pub consistency: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DescribeDeviceResponse {
+    /// In the order of products and keys. Never empty.
+    #[prost(message, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<DeviceView>,
+}
+/// One device of one product.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeviceView {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub device: ::core::option::Option<KnownDevice>,
+    #[prost(enumeration = "SoftwareKind", tag = "3")]
+    pub software: i32,
+    /// Other releases that it may have: it could not undo them, or was offered them and has reported no outcome.
+    #[prost(string, repeated, tag = "4")]
+    pub may_have: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The first of `departed`, `unhealthy`, `silent`, `updating` and `healthy` that applies.
+    #[prost(string, tag = "5")]
+    pub condition: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "6")]
+    pub attributes: ::prost::alloc::vec::Vec<DeviceAttribute>,
+    /// Its last recorded check. If it has reported a success since, this names that release.
+    #[prost(message, optional, tag = "7")]
+    pub last_check: ::core::option::Option<super::super::device::v1::CheckRequest>,
+    /// The protocol of that check, such as `mender`; empty for Tidegate's own.
+    #[prost(string, tag = "8")]
+    pub protocol: ::prost::alloc::string::String,
+    /// What that check gets now, with the trace.
+    #[prost(message, optional, tag = "9")]
+    pub decision: ::core::option::Option<super::super::device::v1::CheckResponse>,
+    /// Oldest first.
+    #[prost(message, repeated, tag = "10")]
+    pub events: ::prost::alloc::vec::Vec<RecordedEvent>,
+    /// Its last failure, local rollback or crash, also if that is older than `events`.
+    #[prost(message, optional, tag = "11")]
+    pub last_error: ::core::option::Option<RecordedEvent>,
+}
+/// An attribute as decisions see it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeviceAttribute {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub value: ::prost::alloc::string::String,
+    #[prost(enumeration = "AttributeSource", tag = "3")]
+    pub source: i32,
+    /// What the device reports, if its record overrides that.
+    #[prost(string, optional, tag = "4")]
+    pub overridden: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetFleetStatusRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(enumeration = "Consistency", tag = "2")]
+    pub consistency: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetFleetStatusResponse {
+    /// Set while the node counts the devices for the first time. The other fields are then empty.
+    #[prost(uint64, optional, tag = "1")]
+    pub counted_percent: ::core::option::Option<u64>,
+    /// The counts are exact for this time, which is earlier than the request if many devices have changed since.
+    #[prost(int64, tag = "2")]
+    pub as_of_ms: i64,
+    #[prost(message, repeated, tag = "3")]
+    pub places: ::prost::alloc::vec::Vec<PlaceStatus>,
+    /// The devices that have not departed, by their release. `value` is their cohort, with its board.
+    #[prost(message, repeated, tag = "4")]
+    pub releases: ::prost::alloc::vec::Vec<VersionCount>,
+    #[prost(message, repeated, tag = "5")]
+    pub findings: ::prost::alloc::vec::Vec<FleetFinding>,
+}
+/// The devices of a cohort with all its boards, or of one environment within it. Each is in one count.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlaceStatus {
+    /// Empty: they are in none.
+    #[prost(string, tag = "1")]
+    pub cohort: ::prost::alloc::string::String,
+    /// Empty: they are in none that a cohort's rule or a stage names.
+    #[prost(string, tag = "2")]
+    pub environment: ::prost::alloc::string::String,
+    /// The versions that they should run. Boards can have different ones.
+    #[prost(string, repeated, tag = "3")]
+    pub desired: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Healthy, on the desired version.
+    #[prost(uint64, tag = "4")]
+    pub running: u64,
+    #[prost(uint64, tag = "5")]
+    pub updating: u64,
+    #[prost(uint64, tag = "6")]
+    pub unhealthy: u64,
+    /// Healthy, on anything else.
+    #[prost(uint64, tag = "7")]
+    pub behind: u64,
+    #[prost(uint64, tag = "8")]
+    pub silent: u64,
+    /// Not seen within the product's `active_window`.
+    #[prost(uint64, tag = "9")]
+    pub departed: u64,
+}
+/// Devices that need attention.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FleetFinding {
+    /// DEVICES_UNHEALTHY or FITS_NO_DEVICE; more may be added.
+    #[prost(string, tag = "1")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cohort: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub environment: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "4")]
+    pub devices: u64,
+    #[prost(string, tag = "5")]
+    pub message: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetFleetReportRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// The attribute whose values are counted. Absent: the installed software.
+    #[prost(string, optional, tag = "2")]
+    pub of: ::core::option::Option<::prost::alloc::string::String>,
+    /// Group by at most 8 attributes. Here and in `of`, `cohort` and `condition` are those of the device.
+    #[prost(string, repeated, tag = "3")]
+    pub by: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Count only devices with these attribute values.
+    #[prost(btree_map = "string, string", tag = "4")]
+    pub attributes: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Count only devices in this condition. Absent: all that have not departed.
+    #[prost(string, optional, tag = "5")]
+    pub condition: ::core::option::Option<::prost::alloc::string::String>,
+    /// Include the adoption from this time on.
+    #[prost(int64, optional, tag = "6")]
+    pub since_ms: ::core::option::Option<i64>,
+    #[prost(enumeration = "Consistency", tag = "7")]
+    pub consistency: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetFleetReportResponse {
+    /// In the order of their groups; at most 10,000.
+    #[prost(message, repeated, tag = "1")]
+    pub shares: ::prost::alloc::vec::Vec<FleetShare>,
+    /// Of the whole product, as in CountVersionsResponse.
+    #[prost(message, repeated, tag = "2")]
+    pub past: ::prost::alloc::vec::Vec<VersionChange>,
+    /// Of the whole product, in the order of releases and codes.
+    #[prost(message, repeated, tag = "3")]
+    pub failures: ::prost::alloc::vec::Vec<FailureCount>,
+    #[prost(int64, tag = "4")]
+    pub as_of_ms: i64,
+}
+/// The devices of one group that have one value.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FleetShare {
+    /// The values of `by`; empty where they have none.
+    #[prost(string, repeated, tag = "1")]
+    pub group: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The value of `of`, or else their version; empty: not reported.
+    #[prost(string, tag = "2")]
+    pub value: ::prost::alloc::string::String,
+    /// Without `of`: their release, if their version has one.
+    #[prost(string, tag = "3")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "4")]
+    pub devices: u64,
+    /// All devices of the group.
+    #[prost(uint64, tag = "5")]
+    pub group_devices: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailureCount {
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub code: ::prost::alloc::string::String,
+    /// Number of reports.
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CountVersionsRequest {
@@ -9032,6 +9240,77 @@ pub struct ForgottenDevice {
     #[prost(string, repeated, tag = "6")]
     pub overrides: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum SoftwareKind {
+    Unspecified = 0,
+    /// It has not said what it runs.
+    Unreported = 1,
+    /// It says that nothing is installed.
+    Nothing = 2,
+    Release = 3,
+    /// Something that was not released here.
+    Unknown = 4,
+}
+impl SoftwareKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SOFTWARE_KIND_UNSPECIFIED",
+            Self::Unreported => "SOFTWARE_KIND_UNREPORTED",
+            Self::Nothing => "SOFTWARE_KIND_NOTHING",
+            Self::Release => "SOFTWARE_KIND_RELEASE",
+            Self::Unknown => "SOFTWARE_KIND_UNKNOWN",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SOFTWARE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "SOFTWARE_KIND_UNREPORTED" => Some(Self::Unreported),
+            "SOFTWARE_KIND_NOTHING" => Some(Self::Nothing),
+            "SOFTWARE_KIND_RELEASE" => Some(Self::Release),
+            "SOFTWARE_KIND_UNKNOWN" => Some(Self::Unknown),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AttributeSource {
+    Unspecified = 0,
+    Record = 1,
+    Report = 2,
+    /// The cluster has added it, as from a credential.
+    Server = 3,
+}
+impl AttributeSource {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ATTRIBUTE_SOURCE_UNSPECIFIED",
+            Self::Record => "ATTRIBUTE_SOURCE_RECORD",
+            Self::Report => "ATTRIBUTE_SOURCE_REPORT",
+            Self::Server => "ATTRIBUTE_SOURCE_SERVER",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ATTRIBUTE_SOURCE_UNSPECIFIED" => Some(Self::Unspecified),
+            "ATTRIBUTE_SOURCE_RECORD" => Some(Self::Record),
+            "ATTRIBUTE_SOURCE_REPORT" => Some(Self::Report),
+            "ATTRIBUTE_SOURCE_SERVER" => Some(Self::Server),
+            _ => None,
+        }
+    }
+}
 /// What a product near its quota refuses. Each level includes the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -9203,6 +9482,87 @@ pub mod fleet_service_client {
             req.extensions_mut()
                 .insert(
                     GrpcMethod::new("tidegate.admin.v1.FleetService", "GetKnownDevice"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Everything about one machine, in each of its products: what it runs, what it has reported, and what its next check gets.
+        pub async fn describe_device(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DescribeDeviceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DescribeDeviceResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.FleetService/DescribeDevice",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.FleetService", "DescribeDevice"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// What the devices of each cohort and environment should run, how many do, and what needs attention. It reads running counters.
+        pub async fn get_fleet_status(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetFleetStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFleetStatusResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.FleetService/GetFleetStatus",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.FleetService", "GetFleetStatus"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Counts devices by their version or an attribute, in groups, with adoption over time and failures by code. It reads the whole fleet.
+        pub async fn get_fleet_report(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetFleetReportRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFleetReportResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.FleetService/GetFleetReport",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.FleetService", "GetFleetReport"),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -9426,6 +9786,30 @@ pub mod fleet_service_server {
             tonic::Response<super::GetKnownDeviceResponse>,
             tonic::Status,
         >;
+        /// Everything about one machine, in each of its products: what it runs, what it has reported, and what its next check gets.
+        async fn describe_device(
+            &self,
+            request: tonic::Request<super::DescribeDeviceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DescribeDeviceResponse>,
+            tonic::Status,
+        >;
+        /// What the devices of each cohort and environment should run, how many do, and what needs attention. It reads running counters.
+        async fn get_fleet_status(
+            &self,
+            request: tonic::Request<super::GetFleetStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFleetStatusResponse>,
+            tonic::Status,
+        >;
+        /// Counts devices by their version or an attribute, in groups, with adoption over time and failures by code. It reads the whole fleet.
+        async fn get_fleet_report(
+            &self,
+            request: tonic::Request<super::GetFleetReportRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFleetReportResponse>,
+            tonic::Status,
+        >;
         /// How many devices run each release, now and in the past.
         async fn count_versions(
             &self,
@@ -9636,6 +10020,141 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetKnownDeviceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.FleetService/DescribeDevice" => {
+                    #[allow(non_camel_case_types)]
+                    struct DescribeDeviceSvc<T: FleetService>(pub Arc<T>);
+                    impl<
+                        T: FleetService,
+                    > tonic::server::UnaryService<super::DescribeDeviceRequest>
+                    for DescribeDeviceSvc<T> {
+                        type Response = super::DescribeDeviceResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DescribeDeviceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FleetService>::describe_device(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DescribeDeviceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.FleetService/GetFleetStatus" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetFleetStatusSvc<T: FleetService>(pub Arc<T>);
+                    impl<
+                        T: FleetService,
+                    > tonic::server::UnaryService<super::GetFleetStatusRequest>
+                    for GetFleetStatusSvc<T> {
+                        type Response = super::GetFleetStatusResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetFleetStatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FleetService>::get_fleet_status(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetFleetStatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.FleetService/GetFleetReport" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetFleetReportSvc<T: FleetService>(pub Arc<T>);
+                    impl<
+                        T: FleetService,
+                    > tonic::server::UnaryService<super::GetFleetReportRequest>
+                    for GetFleetReportSvc<T> {
+                        type Response = super::GetFleetReportResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetFleetReportRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FleetService>::get_fleet_report(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetFleetReportSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -13986,7 +14505,7 @@ pub struct RollbackProgress {
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RollbackDevices {
-    /// BACK, PENDING, WINDOW, QUEUED, NO_SLOT, OFFLINE, SILENT, UNFINISHED, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
+    /// BACK, PENDING, WINDOW, QUEUED, NO_SLOT, OFFLINE, SILENT, UNFINISHED, UNCONFIRMED, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
     #[prost(string, tag = "1")]
     pub state: ::prost::alloc::string::String,
     #[prost(uint64, tag = "2")]

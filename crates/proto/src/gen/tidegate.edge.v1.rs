@@ -110,6 +110,13 @@ pub struct Sighting {
     /// The time at which the check was decided; absent from older senders.
     #[prost(int64, optional, tag = "10")]
     pub checked_at_ms: ::core::option::Option<i64>,
+    /// The protocol of the check, such as `mender`; empty for Tidegate's own.
+    #[prost(string, tag = "11")]
+    pub protocol: ::prost::alloc::string::String,
+    #[prost(uint64, optional, tag = "12")]
+    pub security_epoch: ::core::option::Option<u64>,
+    #[prost(uint32, optional, tag = "13")]
+    pub group: ::core::option::Option<u32>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReportResponse {

@@ -216,6 +216,13 @@ pub struct Sighting {
     /// Whether the last three checks that the node or edge recorded of the device all differed.
     #[prost(bool, tag = "11")]
     pub keeps_changing: bool,
+    /// The protocol of the check, such as `mender`; empty for Tidegate's own.
+    #[prost(string, tag = "12")]
+    pub protocol: ::prost::alloc::string::String,
+    #[prost(uint64, optional, tag = "13")]
+    pub security_epoch: ::core::option::Option<u64>,
+    #[prost(uint32, optional, tag = "14")]
+    pub group: ::core::option::Option<u32>,
 }
 /// Requests events from the peer's archive.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

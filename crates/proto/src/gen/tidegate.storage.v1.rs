@@ -309,6 +309,29 @@ pub struct SeenDevice {
     /// In a snapshot: its last crash that counted in the comparison between releases.
     #[prost(int64, optional, tag = "9")]
     pub crashed_at_ms: ::core::option::Option<i64>,
+    /// From cluster version 9. In a log entry, a report that names software without `runs` says that the device runs no release.
+    #[prost(message, optional, tag = "10")]
+    pub report: ::core::option::Option<DeviceReport>,
+}
+/// The fields of a check besides its attributes and tags, as the device wrote them.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeviceReport {
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub version: ::prost::alloc::string::String,
+    /// The protocol of the check, such as `mender`; empty for Tidegate's own.
+    #[prost(string, tag = "4")]
+    pub protocol: ::prost::alloc::string::String,
+    #[prost(uint64, optional, tag = "5")]
+    pub security_epoch: ::core::option::Option<u64>,
+    #[prost(uint32, optional, tag = "6")]
+    pub group: ::core::option::Option<u32>,
+    /// Not in a log entry: whether the device has reported another release in an event since.
+    #[prost(bool, tag = "7")]
+    pub is_outdated: bool,
 }
 /// An attribute.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -480,6 +503,21 @@ pub struct WebhookState {
     /// Dead-lettered messages, newest last.
     #[prost(message, repeated, tag = "6")]
     pub parked: ::prost::alloc::vec::Vec<ParkedMessage>,
+    /// What the receiver was told needs attention, and has not recovered since.
+    #[prost(message, repeated, tag = "7")]
+    pub findings: ::prost::alloc::vec::Vec<ReportedFinding>,
+}
+/// Devices that need attention.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportedFinding {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cohort: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub environment: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub cause: ::prost::alloc::string::String,
 }
 /// A message whose delivery was abandoned.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -546,11 +584,14 @@ pub struct DdiDevice {
     /// While a Mender client calls its software inconsistent: the artifact that it had before.
     #[prost(string, tag = "8")]
     pub intact_artifact: ::prost::alloc::string::String,
+    /// The id of its next action, if this is above that of the newest.
+    #[prost(uint32, tag = "9")]
+    pub reserved_action_id: u32,
 }
 /// One update of one device, from the offer to its end.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DdiAction {
-    /// Counts up for each device.
+    /// Increases for each device.
     #[prost(uint32, tag = "1")]
     pub id: u32,
     /// Empty for an override.

@@ -77,6 +77,7 @@ impl<'r> PreparedCheck<'r> {
         let Some((device, product)) = sighted else { return };
         let attributes: BTreeMap<_, _> = self.request.attributes.iter().cloned().collect();
         let mut sighting = Sighting {
+            report: None,
             product,
             device,
             attributes,

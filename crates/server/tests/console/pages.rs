@@ -159,8 +159,7 @@ async fn a_device_from_before_the_first_release_counts_and_a_freeze_needs_attent
     let release = "{kind: release, id: r1, product: os, cohort: stable, bundle: b1, version: 1.1.0, version_requirement: <1.1.0}";
     apply(&mut browser, &format!("{release}\n---\n{{kind: device, id: old, product: os}}")).await;
     browser.act("/actions/publish?release=r1", &["for 1 of 1 known device"]).await;
-    browser.get("/search?q=old").await.expect(200, &["It is offered r1", "assumes that it is older"]);
-    browser.get("/device?product=os&key=old&version=9.0.0").await.expect(200, &["It is not offered"]);
+    browser.get("/search?q=old").await.expect(200, &["It is not offered an update", "may never have checked in"]);
 
     apply(&mut browser, "{kind: hold, id: winter, product: os, scope: {product: os}, hold: freeze}").await;
     browser.get("/").await.expect(200, &["Product os is frozen indefinitely"]);

@@ -14,48 +14,53 @@ pub enum Device {
         #[command(flatten)]
         condition: Condition,
     },
-    /// Show a registered device
+    /// Show one machine in all its products: what it runs, its attributes, its history, and why it gets no update
     Get {
-        /// Device key, or PRODUCT/KEY if the key is ambiguous
+        /// Device key, host name, or PRODUCT/KEY
+        #[arg(value_name = "KEY|HOST")]
         id: String,
-        /// Product of the device; the key is then taken literally
+        /// Only this product; the key is then taken literally
         #[arg(long, value_name = "PRODUCT")]
         product: Option<String>,
-    },
-    /// Show what one machine runs, across all products
-    Runs {
-        /// Device key
-        #[arg(value_name = "KEY")]
-        device: String,
-    },
-    /// Show how many devices run each release
-    Versions {
-        /// Product ID; optional if there is only one
-        #[arg(long, value_name = "PRODUCT")]
-        product: Option<String>,
-        /// Group by this attribute, or by `cohort`
-        #[arg(long, value_name = "ATTRIBUTE")]
-        by: Option<String>,
-        /// Also chart the last N days
-        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=90))]
-        days: Option<u16>,
-    },
-    /// Run simulated devices that check for updates, install them and report to the cluster
-    Simulate(SimulatedDevices),
-    /// Show a device's installed release and install events, oldest first
-    History {
-        /// Device key
-        #[arg(value_name = "KEY")]
-        device: String,
-        /// Product ID; optional if there is only one
-        #[arg(long, value_name = "PRODUCT")]
-        product: Option<String>,
-        /// Number of recent events
-        #[arg(long, value_name = "N", default_value_t = 50)]
+        /// Number of recent install events, at most 1000
+        #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=1000))]
         lines: u32,
     },
+    /// Count devices by version or by any attribute, with adoption over time and failures by code
+    Versions(Versions),
+    /// Run simulated devices that check for updates, install them and report to the cluster
+    Simulate(SimulatedDevices),
     /// Erase devices: their records, their holds and overrides, and everything that they reported
     Forget(Forget),
+}
+
+/// What the fleet report counts.
+#[derive(Debug, Args)]
+pub struct Versions {
+    /// Product ID; optional if there is only one
+    #[arg(long, value_name = "PRODUCT")]
+    pub product: Option<String>,
+    /// Count the values of this attribute instead of versions
+    #[arg(long, value_name = "ATTRIBUTE")]
+    pub of: Option<String>,
+    /// Group by these attributes, by `cohort` or by `condition`; percentages are then of each group
+    #[arg(long, value_name = "ATTRIBUTE[,ATTRIBUTE...]", value_delimiter = ',')]
+    pub by: Vec<String>,
+    /// Count only devices with these attribute values, or of this `cohort`
+    #[arg(long = "where", value_name = "NAME=VALUE[,NAME=VALUE...]")]
+    pub attributes: Vec<String>,
+    /// Count only devices that are healthy, updating, silent, unhealthy or departed; by default all that have not departed
+    #[arg(long, value_name = "CONDITION")]
+    pub condition: Option<String>,
+    /// Also chart the whole product's releases over the last N days
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=90))]
+    pub days: Option<u16>,
+    /// List the whole product's failures by release and code instead
+    #[arg(long, conflicts_with_all = ["of", "by", "attributes", "condition", "days"])]
+    pub failures: bool,
+    /// Print CSV: the counts, or else what --days or --failures adds
+    #[arg(long)]
+    pub csv: bool,
 }
 
 /// The devices to erase.
@@ -93,6 +98,9 @@ pub struct Condition {
     /// Filter by installed release
     #[arg(long, value_name = "RELEASE")]
     pub runs: Option<String>,
+    /// Filter by condition: healthy, updating, silent, unhealthy or departed
+    #[arg(long, value_name = "CONDITION")]
+    pub condition: Option<String>,
     /// Include unregistered devices, even without a filter
     #[arg(long)]
     pub known: bool,

@@ -1,11 +1,10 @@
 //! `check`: runs an update check on behalf of a device.
 
-use tidegate_client::{Client, Consistency};
+use tidegate_client::Client;
 use tidegate_controller::HoldOrigin;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Cohort, CohortId, DeviceKey, Hold, HoldId, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
-use tidegate_planning::comparison;
+use tidegate_model::{Hold, HoldId, ObjectRef, ProductId, Timestamp};
 use tidegate_proto::device::v1 as device;
 
 use crate::cli::{Check, Output};
@@ -20,8 +19,8 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
     let at = arguments.at.as_deref().map(|text| parse_instant("at", text)).transpose()?;
     let product = names::product(client, arguments.product.as_deref()).await?;
     let mut request = request(&product, arguments)?;
-    let is_assumed = has_only_key(&request) && fill_last_report(client, &product, &mut request).await;
-    let checked = client.check(&request, at).await?;
+    let protocol = if has_only_key(&request) { fill_last_check(client, &product, &mut request).await } else { None };
+    let checked = client.check_as(protocol.as_deref().unwrap_or_default(), &request, at).await?;
     let decision = &checked.decision;
     let value = map([
         ("eligible", Value::Bool(decision.eligible)),
@@ -39,7 +38,7 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         ("retry_after_s", number(u64::from(decision.retry_after_s))),
         ("next_eligible_at", decision.next_eligible_at_ms.map_or(Value::Null, instant)),
         ("decided_at", instant(checked.decided_at.as_millis())),
-        ("hypothetical", Value::Bool(checked.is_hypothetical || is_assumed)),
+        ("hypothetical", Value::Bool(checked.is_hypothetical)),
         ("trace", Value::List(decision.trace.iter().map(step).collect())),
     ]);
     let shown = "eligible, reason, release=target_release, version, \
@@ -66,7 +65,7 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
 }
 
 /// The reason for a decision, and what would change it.
-fn explanation(decision: &device::CheckResponse) -> Vec<String> {
+pub fn explanation(decision: &device::CheckResponse) -> Vec<String> {
     // A newer node may return a reason that this build does not know.
     let Some(reason) = Reason::parse(&decision.reason) else { return Vec::new() };
     let when = match decision.next_eligible_at_ms {
@@ -104,49 +103,24 @@ fn has_only_key(request: &device::CheckRequest) -> bool {
     request.device.is_some() && !has_installed && request.attributes.is_empty() && request.tags.is_empty()
 }
 
-/// Fills in the device's last reported state, if any. Returns whether its version had to be assumed.
-async fn fill_last_report(client: &Client, product: &ProductId, request: &mut device::CheckRequest) -> bool {
-    let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return false };
-    let Ok(known) = lookup::optional(client.known_device(product, &key, Consistency::Linearizable).await) else { return false };
-    let Some(known) = known else {
+/// Fills in the device's last check, if it has one, and returns its protocol.
+async fn fill_last_check(client: &Client, product: &ProductId, request: &mut device::CheckRequest) -> Option<String> {
+    let key = request.device.clone()?;
+    let views = lookup::optional(client.describe_device(&key, Some(product.as_str()), 0).await).ok()?.unwrap_or_default();
+    let Some(view) = views.into_iter().find(|view| view.device.as_ref().is_some_and(|device| device.key == key)) else {
         note(format!("device {key} is not known in product {product}; check its key, or describe it with --version and --attr"));
-        return false;
+        return None;
     };
-    if known.runs.is_empty() && known.attributes.is_empty() && known.seen_at_ms.is_none() {
-        return false;
-    }
-    let release = match ReleaseId::new(&known.runs) {
-        Ok(id) => lookup::release(client, &id).await.ok(),
-        Err(_) => None,
-    };
-    let last = comparison::last_check(product.as_str(), known.clone(), release.as_ref());
-    (request.release, request.bundle, request.version) = (last.release, last.bundle, last.version);
-    (request.attributes, request.tags) = (last.attributes, last.tags);
-    let is_unknown = known.runs.is_empty() && request.version.is_none();
-    let runs = match (known.runs.as_str(), &request.version) {
-        ("", version) => version.as_deref().unwrap_or("unknown release"),
-        (release, _) => release,
-    };
-    let attributes: Vec<String> = known.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    note(format!("last report of {key}: {runs}{}{}", if attributes.is_empty() { "" } else { ", " }, attributes.join(", ")));
-    if is_unknown && let Some(version) = assumed_version(client, product, &known.cohort).await {
-        note(format!(
-            "assuming version {version}, because only versions of releases are stored; set the real one with --version. A device \
-             that reports none gets {}",
-            Reason::PositionUnknown.as_str()
-        ));
-        request.version = Some(version);
-    }
-    is_unknown && request.version.is_some()
-}
-
-async fn assumed_version(client: &Client, id: &ProductId, cohort: &str) -> Option<String> {
-    let product: Product = lookup::get(client, &ObjectRef::Product(id.clone())).await.ok()?;
-    let cohort: Option<Cohort> = match CohortId::new(cohort) {
-        Ok(cohort) => lookup::get(client, &ObjectRef::Cohort(id.clone(), cohort)).await.ok(),
-        Err(_) => None,
-    };
-    comparison::assumed_version(&product, cohort.as_ref())
+    let last = view.last_check.filter(|_| view.device.is_some_and(|device| device.seen_at_ms.is_some()))?;
+    let runs = [&last.release, &last.version, &last.bundle].into_iter().find_map(Option::as_deref).unwrap_or("no version");
+    note(
+        last.attributes
+            .iter()
+            .fold(format!("last report of {key}: {runs}"), |line, (name, value)| format!("{line}, {name}={value}")),
+    );
+    let security_epoch = request.security_epoch.or(last.security_epoch);
+    *request = device::CheckRequest { mode: request.mode, explain: request.explain, security_epoch, ..last };
+    Some(view.protocol)
 }
 
 fn request(product: &ProductId, arguments: &Check) -> Outcome<device::CheckRequest> {

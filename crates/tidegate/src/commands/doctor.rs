@@ -34,6 +34,9 @@ use crate::settings::NodeSettings;
 use crate::time;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long to wait for the count of a rollback's devices.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(20);
+const COUNT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Warn if the data directory has less free space.
 const FREE_BYTES_MIN: u64 = 1 << 30;
 
@@ -205,9 +208,20 @@ async fn idle_boards(client: &Client, rollouts: &[RolloutSummary]) -> BTreeSet<S
 async fn stuck_rollback(client: &Client, rollout: &RolloutSummary) -> Option<Finding> {
     (has_cause(rollout, Cause::RollbackIncomplete) && !has_cause(rollout, Cause::RollbackFailed)).then_some(())?;
     let release = ReleaseId::new(&rollout.release).ok()?;
-    let progress = Progress(tokio::time::timeout(CONNECT_TIMEOUT, client.rollback_progress(&release)).await.ok()?.ok()?);
-    let found = format!("the rollback of {release} is stuck: {progress}");
-    (!progress.is_on_track()).then(|| Finding::warning("rollout", found, format!("tidegate rollout status {release}")))
+    let counted = async {
+        loop {
+            match client.rollback_progress(&release).await.map(Progress) {
+                Ok(progress) if progress.0.is_partial => tokio::time::sleep(COUNT_POLL_INTERVAL).await,
+                result => return result.ok(),
+            }
+        }
+    };
+    let found = match timeout(COUNT_TIMEOUT, counted).await.ok().flatten() {
+        Some(progress) if progress.is_on_track() => return None,
+        Some(progress) => format!("the rollback of {release} is stuck: {progress}"),
+        None => format!("it is unknown whether the rollback of {release} is stuck: its devices are not counted yet"),
+    };
+    Some(Finding::warning("rollout", found, format!("tidegate rollout status {release}")))
 }
 
 /// Reads from one node, like [`freezes`].

@@ -76,7 +76,16 @@ fn sighting(product: &ProductId, device: KnownDevice) -> Option<Sighting> {
     let attributes: BTreeMap<String, String> = device.attributes;
     let key = DeviceKey::new(&device.key).ok()?;
     let tags = device.tags.into_iter().collect();
-    Some(Sighting { product: product.clone(), device: key, attributes, tags, runs: None, offered: None, timing: None })
+    Some(Sighting {
+        report: None,
+        product: product.clone(),
+        device: key,
+        attributes,
+        tags,
+        runs: None,
+        offered: None,
+        timing: None,
+    })
 }
 
 fn show(output: Output, replayed: &Replay, published_at: Timestamp) {

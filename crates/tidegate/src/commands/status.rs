@@ -1,17 +1,19 @@
 //! `status`: what runs where, and what needs attention.
 
+mod attention;
+mod devices;
+
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
+use tidegate_client::admin::v1::RolloutSummary;
 use tidegate_client::{Client, Consistency};
-use tidegate_controller::scans::Census;
 use tidegate_controller::status::{Action, Cause, State};
+use tidegate_fleet::status::ByRelease;
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, ReleaseId, RolloutState, board,
-    version_of,
+    Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, RolloutState, board, version_of,
 };
 use tidegate_planning::overview::{self, Placement};
 use tidegate_planning::rollback::add_target_command;
@@ -19,6 +21,7 @@ use tidegate_planning::rollback::boards::{is_idle, of_version};
 use tidegate_planning::status::has_cause;
 use tidegate_planning::{diagnosis, holds, plural};
 
+use self::attention::Attention;
 use super::backup::abridged;
 use super::rollout::status::rollback_progress;
 use super::rollout::{fetch, render};
@@ -26,23 +29,23 @@ use super::which;
 use crate::cli::Output;
 use crate::cli::everyday::Status;
 use crate::exit::Outcome;
-use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, print, print_documents, print_line, text};
 use crate::{drawing, flags, lookup, time};
 
 const PRODUCTS_IN_FLIGHT_MAX: usize = 8;
 /// Lines about what needs attention in a table. JSON has all.
 const ATTENTION_MAX: usize = 20;
-const SCANNED_DEVICES_MAX: u64 = 100_000;
 /// Rollbacks of one product whose devices are counted. Each count scans its fleet.
 const ROLLBACK_SCANS_MAX: usize = 3;
 const BAR_WIDTH: usize = 20;
 
 #[derive(Default)]
 struct Report {
+    places: Vec<Value>,
     rows: Vec<Value>,
-    attention: Vec<String>,
-    /// Why devices may wait although nothing needs attention.
-    windows: Vec<String>,
+    attention: Vec<Attention>,
+    /// What needs no attention, such as a window for which devices wait.
+    notes: Vec<String>,
 }
 
 pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outcome {
@@ -55,18 +58,27 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
     let mut all = Report { attention: alarms, ..Report::default() };
     let reports = stream::iter(&products).map(|product| of_product(client, output, product)).buffered(PRODUCTS_IN_FLIGHT_MAX);
     for report in reports.try_collect::<Vec<_>>().await? {
+        all.places.extend(report.places);
         all.rows.extend(report.rows);
         all.attention.extend(report.attention);
-        all.windows.extend(report.windows);
+        all.notes.extend(report.notes);
     }
     all.attention.extend(reviews);
     if output != Output::Table {
         print(
             output,
-            &map([("versions", Value::List(all.rows)), ("attention", Value::List(all.attention.iter().map(text).collect()))]),
+            &map([
+                ("places", Value::List(all.places)),
+                ("versions", Value::List(all.rows)),
+                ("attention", Value::List(all.attention.iter().map(Attention::to_value).collect())),
+            ]),
             &[],
         );
         return Ok(());
+    }
+    if !all.places.is_empty() {
+        print_documents(output, all.places, &columns(devices::COLUMNS));
+        print_line("");
     }
     if all.rows.is_empty() {
         note("no release is published; create one with `tidegate deploy`");
@@ -74,9 +86,9 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
         print_documents(output, all.rows, &columns("product, cohort, version, state, stage, devices, share"));
     }
     print_line("");
-    all.windows.iter().take(ATTENTION_MAX).for_each(print_line);
+    all.notes.iter().take(ATTENTION_MAX).for_each(print_line);
     print_line(if all.attention.is_empty() { "Nothing needs attention." } else { "Needs attention:" });
-    all.attention.iter().take(ATTENTION_MAX).for_each(|line| print_line(format!("  {line}")));
+    all.attention.iter().take(ATTENTION_MAX).for_each(|it| print_line(format!("  {}", it.message)));
     if all.attention.len() > ATTENTION_MAX {
         print_line(format!("  and {} more; see `tidegate status -o yaml`", all.attention.len() - ATTENTION_MAX));
     }
@@ -84,40 +96,59 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
 }
 
 /// The alarms, and the unauthenticated devices and open reviews of one product or of all. A token for one product may not read these.
-async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String>, Vec<String>) {
+async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<Attention>, Vec<Attention>) {
     let (status, proposals) = tokio::join!(client.cluster_status(), client.proposals());
     let open =
         proposals.unwrap_or_default().into_iter().filter(|it| ProposalState::parse(&it.state) == Some(ProposalState::Open));
     let own = open.filter(|it| product.is_none_or(|id| it.products.iter().any(|own| own == id.as_str())));
-    let reviews = own.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
+    let reviews = own.map(|it| {
+        Attention::new(
+            attention::Cause::AwaitsReview,
+            format!("{} awaits review. Next: tidegate change show {}", it.action, it.id),
+        )
+    });
     let totals =
         status.iter().flat_map(|status| &status.discarded_reports).filter(|it| diagnosis::is_recent_refusal(it, time::now()));
     let refused = stream::iter(totals.filter(|it| product.is_none_or(|id| id.as_str() == it.product))).filter_map(async |it| {
         let is_locked_out = !diagnosis::has_recovered(it, lookup::latest_device(client, it).await.as_ref());
         is_locked_out.then(|| {
-            format!("{}, and shown for at most an hour from then. Next: tidegate doctor", diagnosis::of_discards(it, None).found)
+            let message = format!(
+                "{}, and shown for at most an hour from then. Next: tidegate doctor",
+                diagnosis::of_discards(it, None).found
+            );
+            Attention { product: it.product.clone(), ..Attention::new(attention::Cause::ReportsDiscarded, message) }
         })
     });
-    (status.iter().flat_map(diagnosis::alarms).collect(), refused.chain(stream::iter(reviews)).collect().await)
+    (
+        status
+            .iter()
+            .flat_map(diagnosis::alarms)
+            .map(|message| Attention::new(attention::Cause::ClusterAlarm, message))
+            .collect(),
+        refused.chain(stream::iter(reviews)).collect().await,
+    )
 }
 
 async fn of_product(client: &Client, output: Output, product: &ProductId) -> Outcome<Report> {
     let (catalog, counts, rollouts) = tokio::join!(
         which::catalog(client, product),
-        lookup::installed_versions(client, product),
+        client.fleet_status(product, Consistency::Linearizable),
         fetch::many(client, Some(product), true, Consistency::Linearizable)
     );
     let (catalog, rollouts, mut report) = (catalog?, rollouts?, Report::default());
-    let census = async { census(client, &catalog, product, counts?).await }.await.unwrap_or_else(|failure| {
-        report.attention.push(format!("{product}: its devices cannot be counted: {failure}"));
-        Census::new()
-    });
+    let about = |cause, message| Attention { product: product.to_string(), ..Attention::new(cause, message) };
+    let counted = devices::report(output, product, counts, &mut report);
+    let census = counted.as_ref().unwrap_or(const { &ByRelease::new() });
     let rollouts = BTreeMap::from_iter(rollouts.iter().map(|rollout| (rollout.release.as_str(), rollout)));
     let releases = || catalog.releases().values().map(|stored| &stored.body);
-    let (placement, total) = (Placement::of(&catalog, releases(), &census), census.values().sum());
+    let (placement, total) = (Placement::of(&catalog, releases(), census), census.values().sum());
     let row = |[cohort, version, state, stage]: [&str; 4], devices: u64| {
         let mut row = vec![("product", text(product.as_str())), ("cohort", text(cohort)), ("version", text(version))];
-        row.extend([("state", text(state)), ("stage", text(stage)), ("devices", number(devices))]);
+        row.extend([
+            ("state", text(state)),
+            ("stage", text(stage)),
+            ("devices", devices::count(output, counted.as_ref().map(|_| devices))),
+        ]);
         row.extend((output == Output::Table).then(|| ("share", text(drawing::bar('█', devices, total, BAR_WIDTH)))));
         map(row)
     };
@@ -155,23 +186,32 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
                 let command = add_target_command(&catalog, release);
                 rollout.message.extend(command.map(|command| format!(" To add an earlier version: `{command}`.")));
             }
-            report.attention.push(format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout)));
+            let message = format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(&rollout));
+            let (cohort, release) = (release.cohort.to_string(), release.id.to_string());
+            report.attention.push(Attention { cohort, release, ..about(attention::Cause::Other(rollout.cause), message) });
         }
     }
     for ((cohort, version), devices) in &placement.foreign {
         report.rows.push(row([cohort.map_or("", CohortId::as_str), version, "", ""], *devices));
         if let Some(cohort) = cohort.filter(|cohort| overview::is_ahead(&catalog, product, cohort, version)) {
-            report.attention.push(format!(
+            let message = format!(
                 "{product} {version} runs on {} in {cohort}, which has neither that nor a higher version. Such a device gets no \
                  update until you deploy or promote one there, or move it back.",
                 plural(*devices as usize, "device")
-            ));
+            );
+            report.attention.push(Attention {
+                cohort: cohort.to_string(),
+                devices: Some(*devices),
+                ..about(attention::Cause::DevicesAhead, message)
+            });
         }
     }
     let others = total - placement.own.values().chain(placement.foreign.values()).sum::<u64>();
     report.rows.extend((others > 0).then(|| row(["", "other", "", ""], others)));
-    report.attention.extend(freezes(&catalog));
-    report.windows.extend(holds::windows(&catalog, time::now()));
+    report
+        .attention
+        .extend(freezes(&catalog).map(|message| about(attention::Cause::Other(Cause::Frozen.as_str().to_owned()), message)));
+    report.notes.extend(holds::windows(&catalog, time::now()));
     Ok(report)
 }
 
@@ -205,19 +245,6 @@ fn is_for_all(catalog: &Catalog, named: &Release, boards: &[&Release], is_resume
         RolloutState::Draft | RolloutState::Active | RolloutState::Completed => is_resumed,
     };
     of_version(catalog, named).is_ok_and(|all| all.iter().all(is_alike))
-}
-
-/// The devices by cohort and release. If that scan would take too long, each counts in the cohort of its release.
-async fn census(client: &Client, catalog: &Catalog, product: &ProductId, mut counts: Vec<VersionCount>) -> Outcome<Census> {
-    if catalog.cohorts().len() > 1 && counts.iter().map(|count| count.devices).sum::<u64>() <= SCANNED_DEVICES_MAX {
-        counts = client.versions(product, Some("cohort"), None, Consistency::Linearizable).await?.now;
-    }
-    let mut census = Census::new();
-    for VersionCount { release, value, devices } in counts {
-        let of_release = || Some(catalog.releases().get(release.as_str())?.body.cohort.clone());
-        *census.entry((CohortId::new(&value).ok().or_else(of_release), ReleaseId::new(&release).ok())).or_default() += devices;
-    }
-    Ok(census)
 }
 
 /// The state, or the freeze or window that the rollout waits for. HELD appears only if it needs attention.

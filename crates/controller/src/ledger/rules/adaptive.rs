@@ -1,5 +1,8 @@
 //! How one device counts for an adaptive gate.
 
+use tidegate_fleet::Ending;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::bucket::end_of;
 use tidegate_model::{DeviceFacts as _, pacing};
 
 use super::{DeviceRow, Rules};
@@ -9,9 +12,6 @@ use crate::ledger::candidates::Details;
 use crate::ledger::entry::{Entry, Group, Labels, Period, Slices, State, Traits};
 use crate::ledger::leases::Slot;
 use crate::limits::MODEL_ATTRIBUTE;
-use tidegate_fleet::Ending;
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::bucket::end_of;
 
 impl Rules {
     pub(super) fn standing_entries(

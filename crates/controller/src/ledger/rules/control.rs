@@ -1,5 +1,10 @@
 //! The slices of a device, and how it counts in the comparisons of crashes, silence and metrics.
 
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::bucket::{end_of, round_up};
+use tidegate_fleet::index::Name;
+use tidegate_fleet::limits::SILENT_AFTER_MAX;
+use tidegate_fleet::{Seen, Skip};
 use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
 use super::{DeviceRow, Rules, is_in_service};
@@ -8,11 +13,6 @@ use crate::contact::absent_at;
 use crate::ledger::entry::{EarlierCrash, Entry, Label, Labels, Period, Presence, Traits};
 use crate::limits::{CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, PREVIOUS_RELEASE, SILENCE_BUCKETS};
 use crate::metrics::Contribution;
-use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::bucket::{end_of, round_up};
-use tidegate_fleet::index::Name;
-use tidegate_fleet::limits::SILENT_AFTER_MAX;
-use tidegate_fleet::{Seen, Skip};
 
 /// Stands for all software that has neither a release nor a slice by version. No id can equal it.
 const UNKNOWN_RELEASE: &str = "(unknown)";

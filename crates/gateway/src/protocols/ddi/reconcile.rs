@@ -1,13 +1,13 @@
 //! Brings a device's action in line with a new decision. This happens at every poll and at every fetch of the action, until
 //! installation may have begun.
 
-use tidegate_check::{CheckRequest, Mode, Query, RequiredReleases, Verdict};
+use tidegate_check::{CheckRequest, Mode, Verdict};
 use tidegate_dialects::ddi::action::{self, CurrentOffer};
 use tidegate_dialects::ddi::{self, DdiDevice, Deployment, Fact};
 use tidegate_dialects::usable;
 use tidegate_eligibility::Reason;
 use tidegate_model::hardware::has_several_boards;
-use tidegate_model::{Artifact, Bundle, Feature, Protocol, Span, Updater};
+use tidegate_model::{Artifact, Feature, Protocol, Span, Updater};
 
 use super::Device;
 use crate::device_state::{DeviceStateView, ReadConsistency};
@@ -99,16 +99,8 @@ impl Device<'_, '_> {
             }
         }
 
-        let query = Query::UpdateFromAnyVersion {
-            required: RequiredReleases::Install,
-            can_install: &|bundle: &Bundle| is_installable(&bundle.artifacts),
-        };
         let abilities = Updater::Ddi.abilities();
-        let mut verdict = view.decide(&request, query, abilities);
-        // A client installs every file of its action.
-        if verdict.offer.take_if(|offer| has_several_boards(offer.artifacts())).is_some() {
-            verdict.reason = Reason::IncompatibleHardware;
-        }
+        let verdict = view.ask(Updater::Ddi, &request, abilities);
         after.check_within = verdict.check_within;
         if attributes.is_empty() && *before == DdiDevice::default() {
             // The first poll only asks for `configData`, which holds and requirements depend on. Refused devices take no space.
@@ -116,11 +108,11 @@ impl Device<'_, '_> {
             let depends_on_board =
                 verdict.reason == Reason::IncompatibleHardware || after.device.has_polled && product.has(Feature::Boards);
             after.is_deferred = verdict.offer.is_some() || verdict.download.is_some() || depends_on_board;
-            view.record(&request, &Verdict { offer: None, ..verdict });
+            view.record(Updater::Ddi, &request, &Verdict { offer: None, ..verdict });
             return Ok(after);
         }
         if trigger == Trigger::Poll {
-            view.record(&request, &verdict);
+            view.record(Updater::Ddi, &request, &verdict);
         }
         // A stale node knows nothing against the action: it neither serves nor cancels it.
         if verdict.reason == Reason::SnapshotStale && action::open(&after.device).is_some_and(action::is_cancelable) {
@@ -130,7 +122,7 @@ impl Device<'_, '_> {
         let needs_consent = verdict.reason == Reason::HoldConsent;
         // What the device would get once its user agrees.
         let verdict = if needs_consent {
-            view.decide(&CheckRequest { mode: Mode::Interactive, ..request }, query, abilities)
+            view.ask(Updater::Ddi, &CheckRequest { mode: Mode::Interactive, ..request }, abilities)
         } else {
             verdict
         };
@@ -141,6 +133,9 @@ impl Device<'_, '_> {
             needs_consent: needs_consent || offer.asks_user(),
             ..register::current_offer(state, device, offer)
         });
+        if wanted.is_some() || verdict.download.is_some() {
+            action::reserve_id(&mut after.device, self.handler.checks.source().decision_now());
+        }
         action::decide(&mut after.device, wanted.as_ref());
         // A new action requests `configData`, and SWUpdate installs only at the poll after that.
         let action_id = |device: &DdiDevice| device.action.as_ref().map(|action| action.id);

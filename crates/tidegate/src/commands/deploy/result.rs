@@ -121,7 +121,7 @@ async fn read(
     let targets = without_usual_crashes(client, &catalog, release, policy, targets).await;
     let advice = match stranded.first().filter(|_| Targets { stranded: 0, ..targets }.problem(policy).is_none()) {
         Some((KnownDevice { key, .. }, reason, _)) if Reason::parse(reason) == Some(Reason::OfferRevert) => format!(
-            "{key} is offered a revert: repeat the command when it is done, or see `tidegate device history {key} --product {}`",
+            "{key} is offered a revert: repeat the command when it is done, or see `tidegate device get {key} --product {}`",
             release.product
         ),
         Some((device, ..)) if release_of(device).is_some_and(|own| is_halted(&own.rollout)) => format!(

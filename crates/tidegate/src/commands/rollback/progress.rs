@@ -76,6 +76,10 @@ impl Progress {
                 "the rollback continues for {}; each is offered the old version if it checks with the release",
                 plural(delayed as usize, "device")
             ))),
+            (0, delayed) if self.count(|state| state == Some(Return::Unconfirmed)) > 0 => Err(Failure::TimedOut(format!(
+                "the rollback continues, but {} cannot be confirmed as back",
+                plural(delayed as usize, "device")
+            ))),
             (0, offline) => Err(Failure::TimedOut(format!(
                 "the rollback continues for {}; each is offered the old version when it checks. Remove retired ones with `tidegate device forget`",
                 plural(offline as usize, "offline device")

@@ -9,6 +9,8 @@
 mod boards;
 mod breakage;
 mod capacity;
+#[cfg(test)]
+mod clients;
 mod cluster;
 mod coverage;
 mod device;

@@ -50,14 +50,26 @@ async fn status_and_the_view_follow_what_devices_say() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_view_answers_as_the_protocol_of_the_device_does() {
     let transcript = r#"
-        $ tidegate deploy f --product app --version 3.0.0 --protocol ddi --stages all=100 --no-wait --yes
+        $ tidegate deploy f --product app --version 3.0.0 --protocol ddi --stages all=100 --no-wait --yes && tidegate promote app --full --reason test --yes
         ...
         $ curl -s $NODE/app/controller/v1/board > /dev/null; tidegate device get board | grep 'runs\|last seen\|next check' # retry
         runs not reported
         last seen [..], by ddi
         next check app-3.0.0 (OFFER_LATEST)
         $ sh poll board ''
-        POSITION_UNKNOWN"#;
+        POSITION_UNKNOWN
+        $ echo 'b=$NODE/app/controller/v1/board; curl -s $b/$1 -d "$2"; curl -s $b | grep -o "deploymentBase/[0-9]*" | tee action' > send
+        $ sh send configData '{"data":{"version":"1.0.0"}}' | wc -l
+        1
+        $ sh send $(cat action)/feedback '{"status":{"execution":"closed","result":{"finished":"success"}}}'; sh send configData '{"data":{"version":"3.0.0"}}'
+        $ sh send configData '{"data":{"version":"0.1.0"}}' | wc -l
+        1
+        $ tidegate device get board | grep 'runs\|next check' # retry
+        runs 0.1.0, which was not released here
+        next check app-3.0.0 (OFFER_LATEST)
+        $ sh send $(cat action)/feedback '{"status":{"execution":"closed","result":{"finished":"failure"}}}'
+        $ tidegate device get board | grep 'next check' # retry
+        next check no update (HOLD_BACKOFF)"#;
     run("", &format!("{}\n{}", SETUP.trim(), transcript.trim())).await;
 }
 

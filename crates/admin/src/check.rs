@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use prost::Message as _;
 use tidegate_check::{
     BadRequest, BorrowedRequest, CheckRequest, NoDecision, Reason, SnapshotGuard, Stop, Target, decide, explain_query,
 };
+use tidegate_dialects::ddi::{DdiDevice, action};
 use tidegate_dialects::question;
 use tidegate_eligibility::Snapshot;
 use tidegate_model::{Artifact, DeviceKey, Span, Timestamp, Updater};
@@ -122,13 +124,18 @@ impl Admin {
     }
 }
 
-/// hawkBit and Mender devices get no new action for a release that has failed on them, unless their product has `retry`.
+/// hawkBit and Mender devices get no new action after one for the same bundle has failed, unless their product has `retry`.
 fn has_failed_action(node: &Backends, updater: Updater, check: &CheckRequest, target: &Target<'_>, now: Timestamp) -> bool {
     let (product, published) = (&target.bundle.product, node.replica.snapshots.load());
     let is_retried = published.state.catalog().products().get(product).is_some_and(|stored| stored.body.retry.is_some());
     let key = check.device.as_deref().and_then(|key| DeviceKey::new(key).ok());
+    let fleet_state = node.events.evidence();
+    let is_last_action = |key: &DeviceKey| {
+        let device = fleet_state.register_of(product, key).and_then(|register| DdiDevice::decode(&register.value[..]).ok());
+        device.as_ref().and_then(action::failed).is_some_and(|failed| failed.bundle == target.bundle.id.as_str())
+    };
     matches!(updater, Updater::Ddi | Updater::Mender)
         && !is_retried
         && target.release.is_some()
-        && key.is_some_and(|key| node.events.evidence().blocks_retry(product, &key, &target.bundle.id, now))
+        && key.is_some_and(|key| is_last_action(&key) && fleet_state.blocks_retry(product, &key, &target.bundle.id, now))
 }

@@ -46,7 +46,12 @@ impl FleetState {
 
     /// Whether the device uses the hawkBit protocol.
     pub fn uses_ddi(&self, product: &ProductId, device: &DeviceKey) -> bool {
-        self.register(&device_register(product, device)).is_some()
+        self.register_of(product, device).is_some()
+    }
+
+    /// The register of a hawkBit or Mender device.
+    pub fn register_of(&self, product: &ProductId, device: &DeviceKey) -> Option<Register> {
+        self.register(&device_register(product, device))
     }
 
     /// The shared registers whose keys have a prefix, in key order.

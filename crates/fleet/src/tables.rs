@@ -1,7 +1,7 @@
 //! The part of the evidence that grows with the fleet: devices, attempts, event ids, registers and the index of attributes.
 //!
-//! New rows are kept in memory. The owner of a [`FleetState`] may move them to a store at any time ([`FleetState::unstored`],
-//! [`FleetState::set_stored`]). No result depends on whether or when it does.
+//! New rows are kept in memory. The owner of a [`FleetState`](crate::FleetState) may move them to a store at any time ([`FleetState::unstored`](crate::FleetState::unstored),
+//! [`FleetState::set_stored`](crate::FleetState::set_stored)). No result depends on whether or when it does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -42,11 +42,11 @@ impl Events {
                 if pace == Pace::InSteps {
                     census.advance(snapshot.catalog(), fleet_state, now, rows_max);
                 } else if !census.catch_up(snapshot.catalog(), fleet_state, now, rows_max) {
-                    let mut anew = Census::new(id.clone());
+                    let mut recounted = Census::new(id.clone());
                     if fleet_state.usage(&id).devices <= rows_max {
-                        anew.advance(snapshot.catalog(), fleet_state, now, rows_max);
+                        recounted.advance(snapshot.catalog(), fleet_state, now, rows_max);
                     }
-                    census = if anew.groups().is_some() { anew } else { census };
+                    census = if recounted.groups().is_some() { recounted } else { census };
                 }
                 let status = FleetStatus::of(&census, &snapshot, fleet_state, &product.body, now);
                 (census, status)

@@ -18,5 +18,5 @@ pub const MESSAGE_AGE_MAX: tidegate_model::Span = tidegate_model::Span::from_day
 pub const PARKED_MAX: usize = 100;
 /// How often the head of the audit chain is sent.
 pub const AUDIT_HEAD_INTERVAL: Duration = Duration::from_secs(60);
-/// Open findings about devices that are kept for one receiver. It hears of further ones when some have ended.
+/// Open findings about devices that are kept for one receiver. Further ones are sent once some have ended.
 pub(crate) const FINDINGS_MAX: usize = 256;

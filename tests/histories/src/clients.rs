@@ -37,7 +37,7 @@ enum Step {
     Deploy(Build),
     Pause,
     Rollback,
-    /// Somebody puts the factory image on a device.
+    /// A device is reset to the factory image.
     Reflash(usize),
     Wait(Tick),
 }

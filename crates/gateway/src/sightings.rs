@@ -4,6 +4,7 @@
 //! recorded once per batch interval, because the device may have installed that release and rolled back in between. A suppressed check
 //! allocates nothing, and no check takes a lock. If the queue is full, the sighting is dropped and the device's next check records it.
 
+use std::cell::LazyCell;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
@@ -133,8 +134,14 @@ impl Sightings {
         (request.tags, request.release, request.bundle, request.version, offered, queued_in, suppression.context)
             .hash(&mut hasher);
         (request.security_epoch, request.group, updater.map(|it| it as u8)).hash(&mut hasher);
-        let recent = self.recent.load();
-        let mut lookup = recent.lookup(sender, hasher.finish(), at);
+        let (recent, content) = (self.recent.load(), hasher.finish());
+        let mut lookup = recent.lookup(sender, content, at);
+        // The node that records the sighting verifies its credential, off the path of the check.
+        let screened = LazyCell::new(|| screen(catalog, request.product, device, token));
+        // A discarded check is remembered as another one, so that it does not suppress the first that is admitted.
+        if !matches!(lookup.novelty, Novelty::Repeat { .. }) && screened.is_err() {
+            lookup = recent.lookup(sender, !content, at);
+        }
         // Retries of an installation may be faster than the device's routine, so they must not shorten a known interval.
         let is_waiting = outcome != CheckOutcome::Idle && (offered.is_none() || !lookup.is_regular());
         let measured = lookup.measure(outcome == CheckOutcome::Idle, is_waiting, suppression.advised, at);
@@ -155,12 +162,11 @@ impl Sightings {
                 (Priority::Low, confirmations.saturating_sub(is_due.into()))
             }
         };
-        // The node that records the sighting verifies its credential, off the path of the check.
-        let (priority, confirmations) = match screen(catalog, request.product, device, token) {
+        let (priority, confirmations) = match *screened {
             Ok(()) => (priority, confirmations),
             // It takes no slot, so its first check after a registration is recorded.
             Err(Discard::UnknownDevice) => return self.count_dropped(DropReason::UnknownDevice, 1),
-            // A node decides and counts these. They are repeated soon, because an operator may admit the device.
+            // A node decides and counts these. They are repeated soon, because an operator may accept the credential.
             Err(Discard::Unauthenticated(_) | Discard::Decommissioned) => (Priority::Low, 1),
         };
         match (self.queue.has_room(priority), priority) {

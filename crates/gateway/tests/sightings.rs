@@ -212,6 +212,15 @@ async fn a_check_without_the_token_does_not_suppress_one_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refused_device_is_recorded_as_soon_as_it_is_admitted() {
+    let mut process = Process::new().await;
+    process.edit(|product| product.gateway_token_sha256 = Some("0".repeat(64))).await;
+    assert_eq!(process.minutes_recorded(&request("d1", "os-r1"), 2).await, [0], "refusals are suppressed like other checks");
+    process.edit(|product| product.gateway_token_sha256 = None).await;
+    assert_eq!(process.minutes_recorded(&request("d1", "os-r1"), 1).await, [0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_check_with_an_offer_is_recorded_once_per_interval() {
     let mut process = Process::new().await;
     for _ in 0..3 {

@@ -21,6 +21,7 @@ mod inventory;
 pub mod later_stages;
 pub mod local_time;
 pub mod machines;
+pub mod obstacle;
 pub mod overview;
 mod plural;
 pub mod promotion;

@@ -68,11 +68,13 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
 pub fn explanation(decision: &device::CheckResponse) -> Vec<String> {
     // A newer node may return a reason that this build does not know.
     let Some(reason) = Reason::parse(&decision.reason) else { return Vec::new() };
+    let obstacle = tidegate_planning::obstacle::behind_withdrawal(decision);
+    let instead = obstacle.map(|(release, reason)| format!("why not {release}: {}", reason.meaning()));
     let when = match decision.next_eligible_at_ms {
         Some(at) => Some(format!("when: eligible from {}", Timestamp::from_millis(at))),
-        None => reason.remedy().map(|remedy| format!("when: this changes when {remedy}")),
+        None => obstacle.map_or(reason, |(_, reason)| reason).remedy().map(|remedy| format!("when: this changes when {remedy}")),
     };
-    [Some(format!("why: {}", reason.meaning())), when].into_iter().flatten().collect()
+    [Some(format!("why: {}", reason.meaning())), instead, when].into_iter().flatten().collect()
 }
 
 /// The hold that blocks the device because reports are refused, if any.

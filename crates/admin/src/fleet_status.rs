@@ -1,20 +1,23 @@
 //! The status of a product's devices, and the report on them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures_util::future::try_join_all;
 use tidegate_events::CountedStatus;
-use tidegate_fleet::DeviceFilter;
-use tidegate_fleet::breakdown::{Breakdown, Share};
+use tidegate_fleet::breakdown::{Breakdown, Counted, Share};
 use tidegate_fleet::limits::BREAKDOWN_ROWS_MAX;
 use tidegate_fleet::status::{Devices, Finding, FleetStatus, Place};
-use tidegate_model::{ProductId, Timestamp};
+use tidegate_fleet::{DeviceFilter, FleetState};
+use tidegate_model::{Catalog, Product, ProductId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
 
-use crate::access::{Action, Admin};
+use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 use crate::known_devices::{condition_in, name, past_versions};
-use crate::limits::REPORT_GROUPINGS_MAX;
+use crate::limits::{REPORT_GROUPINGS_MAX, REPORT_THREADS};
 
 impl Admin {
     /// What the devices of each cohort and environment run, from running counters.
@@ -63,34 +66,62 @@ impl Admin {
         let condition = condition_in(request.condition.as_deref())?;
         let filter = DeviceFilter { attributes: request.attributes, condition, ..DeviceFilter::default() };
         let (breakdown, fleet_state, now) =
-            (Breakdown { of: request.of, by: request.by, filter }, node.events.evidence(), node.replica.now());
-        let counted = match node.events.fleet_status(&product.id).await? {
-            CountedStatus::Known(status) => breakdown.by_counters(published.state.catalog(), &status.releases),
-            CountedStatus::Counting(_) => None,
-        };
-        let report = move || {
-            let Some(shares) = counted.or_else(|| breakdown.count(published.state.catalog(), &fleet_state, &product, now)) else {
-                let rule = format!(
-                    "gives more than {BREAKDOWN_ROWS_MAX} rows; choose attributes with fewer values, or filter the devices"
-                );
-                return Err(RequestError::field("by", breakdown.by.join(","), rule));
-            };
-            let codes = fleet_state.attempted_releases(&product.id).flat_map(|release| {
-                fleet_state.all_codes(release).into_iter().map(|(code, count, _)| admin::FailureCount {
-                    release: release.to_string(),
-                    code,
-                    count,
-                })
-            });
-            Ok(admin::GetFleetReportResponse {
-                shares: shares.into_iter().map(share_out).collect(),
-                past: past_versions(&fleet_state, &product.id, request.since_ms.map(Timestamp::from_millis), now),
-                failures: codes.collect(),
-                as_of_ms: now.as_millis(),
-            })
-        };
-        node.query("fleet report", report).await?
+            (Breakdown { of: request.of, by: request.by.clone(), filter }, node.events.evidence(), node.replica.now());
+        let past = past_versions(&fleet_state, &product.id, request.since_ms.map(Timestamp::from_millis), now);
+        let failures = failures(&fleet_state, published.state.catalog(), &product.id, now);
+        let mut shares = None;
+        if breakdown.is_plain()
+            && let CountedStatus::Known(status) = node.events.fleet_status(&product.id).await?
+        {
+            shares = Breakdown::by_counters(published.state.catalog(), &status.releases);
+        }
+        if shares.is_none() {
+            shares = scan(node, Arc::new((breakdown, published.state.catalog().clone(), product, now))).await?;
+        }
+        let rule =
+            format!("gives more than {BREAKDOWN_ROWS_MAX} rows; choose attributes with fewer values, or filter the devices");
+        let shares = shares.ok_or_else(|| RequestError::field("by", request.by.join(","), rule))?;
+        Ok(admin::GetFleetReportResponse {
+            shares: shares.into_iter().map(share_out).collect(),
+            past,
+            failures,
+            as_of_ms: now.as_millis(),
+        })
     }
+}
+
+/// Reads one version of the fleet on several threads, each of which takes the next range of keys. `None` if there are too many rows.
+async fn scan(node: &Backends, report: Arc<(Breakdown, Catalog, Product, Timestamp)>) -> Result<Option<Vec<Share>>> {
+    let (fleet_state, product) = (node.events.evidence(), report.2.id.clone());
+    let split = move || Arc::new((fleet_state.key_ranges(&product), AtomicUsize::new(0), fleet_state));
+    let work = node.query("fleet report", split).await?;
+    let parts = (0..REPORT_THREADS).map(|_| {
+        let (report, work) = (Arc::clone(&report), Arc::clone(&work));
+        node.query("fleet report", move || {
+            let ((breakdown, catalog, product, now), (ranges, next, fleet_state)) = (&*report, &*work);
+            let own = std::iter::from_fn(|| ranges.get(next.fetch_add(1, Ordering::Relaxed)).cloned());
+            breakdown.count((catalog, fleet_state), product, own, *now)
+        })
+    });
+    Ok(try_join_all(parts).await?.into_iter().collect::<Option<Vec<_>>>().and_then(Counted::sum))
+}
+
+/// For each release: its failed devices, its crashes, and the reports of each code.
+fn failures(fleet_state: &FleetState, catalog: &Catalog, product: &ProductId, now: Timestamp) -> Vec<admin::FailureCount> {
+    use admin::FailureMeasure::{Crashes, FailedDevices, Reports};
+    let releases = catalog.releases().values().map(|stored| &stored.body).filter(|release| release.product == *product);
+    let rows = releases.flat_map(|release| {
+        let (failed, crashes) = (fleet_state.total_outcomes(&release.id).failed, fleet_state.crash_stats(release, now).crashes);
+        let codes = fleet_state.all_codes(&release.id).into_iter().map(|(code, count, _)| (Reports, code, count));
+        let rows = [(FailedDevices, String::new(), failed), (Crashes, String::new(), crashes)].into_iter().chain(codes);
+        rows.map(|(measure, code, count)| admin::FailureCount {
+            release: release.id.to_string(),
+            measure: measure.into(),
+            code,
+            count,
+        })
+    });
+    rows.filter(|row| row.count > 0).collect()
 }
 
 fn place_out((place, devices): (Place, Devices)) -> admin::PlaceStatus {

@@ -128,9 +128,12 @@ impl Erasure {
         documents.chunks(BATCH_MAX).map(|chunk| Command::Apply(chunk.to_vec())).collect()
     }
 
-    /// Deletes the devices' holds, and takes the devices out of overrides.
+    /// Deletes the devices' holds and failures, and takes the devices out of overrides.
     fn reference_commands(&self, catalog: &Catalog) -> Vec<Command> {
-        let mut commands = deletions(self.holds(catalog).map(|(hold, _)| ObjectRef::Hold(hold.clone())));
+        let failures = catalog.failures().values().map(|stored| &stored.body);
+        let failures =
+            failures.filter(|it| it.product == self.product.id && self.keys.contains(&it.device)).map(|it| it.reference());
+        let mut commands = deletions(self.holds(catalog).map(|(hold, _)| ObjectRef::Hold(hold.clone())).chain(failures));
         for (stored, named) in self.overrides(catalog) {
             let (others, expected_version) = (named - &self.keys, Some(stored.version));
             commands.push(if others.is_empty() {

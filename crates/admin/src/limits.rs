@@ -80,3 +80,5 @@ pub const PAUSE_ATTEMPTS_MAX: usize = 5;
 pub const DEVICE_EVENTS_MAX: usize = 1_000;
 /// Attributes by which a fleet report groups; more are refused.
 pub const REPORT_GROUPINGS_MAX: usize = 8;
+/// The threads that read the fleet for one report. More would leave a small node no core for its checks.
+pub(crate) const REPORT_THREADS: usize = 2;

@@ -36,13 +36,13 @@ pub(crate) async fn apply_rules(replica: Arc<Replica>, events: Arc<Events>) {
     }
 }
 
-/// Deletes one batch of releases, or else clears one batch of the holds that prevent that.
+/// Deletes one batch of releases, or else clears one batch of the failures that prevent that.
 async fn apply_rule(replica: &Replica, events: &Events, product: ProductId, rule: RetentionRule) -> Result<()> {
     let Planned { published, plan, batch } = plan_now(replica, events, product.clone(), rule, BTreeSet::new()).await?;
     if !batch.is_empty() {
         return replica.write_as_node(Command::PruneReleases(PruneReleases { product, releases: batch })).await;
     }
-    let Some(command) = retention::clear_excess_holds(&published.state, &plan) else { return Ok(()) };
+    let Some(command) = retention::clear_excess_failures(&published.state, &plan) else { return Ok(()) };
     let write = replica.own_write(command);
     events.clear_evidence(&write).await?;
     replica.write(write).await.map(drop)

@@ -6,7 +6,7 @@ use tidegate_fleet::FleetState;
 use tidegate_machine::State;
 use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StageState, StepAction, Timestamp, continuous};
 
-use crate::backoff_holds::Backoffs;
+use crate::device_failures::DeviceFailures;
 use crate::device_reports::DeviceReports;
 use crate::due::{Idle, Round, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
@@ -28,7 +28,7 @@ use crate::{limits, quota};
 pub struct Controller {
     ledgers: Ledgers,
     idle: Idle,
-    backoffs: Backoffs,
+    device_failures: DeviceFailures,
     rollbacks: Rollbacks,
     queries: Queries,
     update_slots: UpdateSlots,
@@ -91,7 +91,7 @@ impl Controller {
     #[must_use]
     pub fn due(&mut self, state: &State, fleet_state: &FleetState, now: Timestamp) -> Vec<Command> {
         let mut commands = quota::holds_due(state, fleet_state, self.is_log_full, now);
-        commands.extend(self.backoffs.due(state.catalog(), fleet_state, now));
+        commands.extend(self.device_failures.due(state.catalog(), fleet_state, now));
         commands.extend(self.rollbacks.due(state.catalog(), fleet_state, self.outage, self.is_log_full, now));
         let (reports, idle) = self.update(state, fleet_state, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle).into_iter().filter(|command| !needs_operator(state, &reports, command)));

@@ -1,78 +1,98 @@
-//! Per-device holds on a bundle: until an operator clears it after a local rollback, temporary after repeated failures.
-//! They are deleted once nothing offers the bundle any more.
+//! Copies the failures of devices from the fleet state into the catalog, so that no node or edge offers them that bundle again.
+//! A failure is deleted when the device has succeeded after all, or when nothing offers the bundle any more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use imbl::ordmap::DiffItem;
 use tidegate_fleet::FleetState;
+use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::limits::STRIKES_MAX;
+use tidegate_machine::failure_holds;
+use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
-    BundleId, Catalog, Command, DeviceKey, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ProductId, ReleaseId, RolloutState,
-    Timestamp, is_recalled, memory_id,
+    BundleId, Catalog, Command, DeviceKey, Failure, FailureCause, ObjectRef, ProductId, Release, ReleaseId, Retry, RolloutState,
+    Timestamp, is_recalled,
 };
 
 use crate::batch;
 use crate::diff::{changed_keys, changed_members};
 
-/// The rollbacks and failed attempts that may still need a hold, and the inputs in which they were found.
+/// The rollbacks and attempts that the catalog may not reflect yet, and the inputs in which they were found.
 #[derive(Clone, Default)]
-pub(crate) struct Backoffs {
+pub(crate) struct DeviceFailures {
     catalog: Catalog,
     fleet_state: FleetState,
     roll_backs: BTreeSet<(ProductId, BundleId, DeviceKey)>,
-    failures: BTreeSet<(ReleaseId, DeviceKey)>,
+    attempts: BTreeSet<(ReleaseId, DeviceKey)>,
     /// See [`retired_bundles`].
     retired: BTreeSet<BundleId>,
-    /// The holds on those that are not deleted yet.
-    needless: BTreeSet<HoldId>,
+    /// The failures with those that are not deleted yet.
+    needless: BTreeSet<(BundleId, DeviceKey)>,
 }
 
-impl Backoffs {
-    /// Writes the holds that are missing and deletes the needless ones, a bounded number in each command.
+impl DeviceFailures {
+    /// Writes the failures that are missing and deletes the needless ones, a bounded number in each command.
     pub(crate) fn due(&mut self, catalog: &Catalog, fleet_state: &FleetState, now: Timestamp) -> Vec<Command> {
         self.find_changes(catalog, fleet_state);
-        let mut missing: BTreeMap<HoldId, HoldSpec> = BTreeMap::new();
-        // Of two holds on one device and bundle, the longer one is written.
-        let mut is_needed = |hold: Option<HoldSpec>| {
-            let Some(hold) = hold.filter(|hold| hold.bundle.iter().all(|it| !self.retired.contains(it))) else { return false };
-            let ends_earlier = |other: &HoldSpec| other.until.is_some_and(|until| hold.until.is_none_or(|own| until < own));
-            if missing.get(&hold.id).is_none_or(ends_earlier) {
-                missing.insert(hold.id.clone(), hold);
+        let (mut missing, mut overcome) = (BTreeMap::new(), BTreeSet::new());
+        let mut is_missing = |failure: Option<Failure>| {
+            let Some(failure) = failure.filter(|it| it.is_in_force(now) && !self.retired.contains(&it.bundle)) else {
+                return false;
+            };
+            let name = (failure.bundle.clone(), failure.device.clone());
+            let is_missing = !catalog.failures().get(&name).is_some_and(|stored| covers(&stored.body, &failure));
+            if is_missing && !missing.get(&name).is_some_and(|other| covers(other, &failure)) {
+                missing.insert(name, failure);
             }
-            true
+            is_missing
         };
-        self.roll_backs.retain(|key| fleet_state.roll_backs.contains(key) && is_needed(after_rollback(catalog, key, now)));
-        self.failures.retain(|key| is_needed(after_failures(catalog, fleet_state, key, now)));
-        batch::holds(missing.into_values()).into_iter().chain(batch::delete_holds(&self.needless)).collect()
+        self.roll_backs.retain(|key| fleet_state.roll_backs.contains(key) && is_missing(after_rollback(catalog, key)));
+        self.attempts.retain(|(release, device)| {
+            let Some((stored, attempt)) = catalog.releases().get(release).zip(fleet_state.attempt(release, device)) else {
+                return false;
+            };
+            let bundle = &stored.body.bundle;
+            let written = catalog.failure(bundle, device).filter(|it| it.cause == FailureCause::Failed);
+            let has_succeeded = has_succeeded(fleet_state, &stored.body, device);
+            // The product has got its `retry` since.
+            let is_outdated = |it: &Failure| it.until.is_none() && retry_of(catalog, &it.product).is_some();
+            if written.is_some_and(|it| has_succeeded || is_outdated(it)) {
+                overcome.insert((bundle.clone(), device.clone()));
+                return true;
+            }
+            !has_succeeded && is_missing(after_failures(catalog, fleet_state, (&stored.body, device), &attempt))
+        });
+        let names = self.needless.union(&overcome).map(|(bundle, device)| ObjectRef::Failure(bundle.clone(), device.clone()));
+        let deletions = batch::delete(names);
+        conversion(catalog).into_iter().chain(deletions).chain(batch::failures(missing.into_values())).collect()
     }
 
     fn find_changes(&mut self, catalog: &Catalog, fleet_state: &FleetState) {
         let has_other_retired = self.find_needless(catalog);
-        let is_shortened = |old: &Hold, new: Option<&Hold>| {
-            old.kind == HoldKind::Backoff
-                && old.bundle.iter().all(|bundle| !self.retired.contains(bundle))
-                && new.is_none_or(|new| new.until.is_some_and(|new| old.until.is_none_or(|old| new < old)))
-        };
-        let has_lost_hold = self.catalog.holds().diff(catalog.holds()).any(|item| match item {
-            DiffItem::Add(..) => false,
-            DiffItem::Update { old, new } => is_shortened(&old.1.body, Some(&new.1.body)),
-            DiffItem::Remove(_, old) => is_shortened(&old.body, None),
-        });
+        // An operator may have deleted or shortened one that the fleet state still calls for.
+        for item in self.catalog.failures().diff(catalog.failures()) {
+            let (DiffItem::Update { old: (_, old), .. } | DiffItem::Remove(_, old)) = item else { continue };
+            let Failure { product, bundle, device, .. } = &old.body;
+            self.roll_backs.insert((product.clone(), bundle.clone(), device.clone()));
+            let releases = fleet_state.attempts_at_bundle(product, device, bundle);
+            self.attempts.extend(releases.map(|(release, _)| (release.clone(), device.clone())));
+        }
         // Operators do these rarely, and each can affect any device.
-        if has_lost_hold
-            || has_other_retired
+        if has_other_retired
             || changed_keys(self.catalog.products(), catalog.products()).next().is_some()
             || changed_keys(self.catalog.bundles(), catalog.bundles()).next().is_some()
         {
             self.fleet_state = FleetState::new();
         }
         self.roll_backs.extend(changed_members(&self.fleet_state.roll_backs, &fleet_state.roll_backs).cloned());
-        self.failures.extend(changed_keys(&self.fleet_state.failed_attempts, &fleet_state.failed_attempts).cloned());
-        self.failures.extend(changed_members(&self.fleet_state.newly_unhealthy, &fleet_state.newly_unhealthy).cloned());
+        self.attempts.extend(changed_keys(&self.fleet_state.failed_attempts, &fleet_state.failed_attempts).cloned());
+        self.attempts.extend(changed_members(&self.fleet_state.newly_unhealthy, &fleet_state.newly_unhealthy).cloned());
+        self.attempts.extend(changed_members(&self.fleet_state.recovered, &fleet_state.recovered).cloned());
         (self.catalog, self.fleet_state) = (catalog.clone(), fleet_state.clone());
     }
 
-    /// Returns whether the retired bundles have changed. Only then does it read all holds.
+    /// Returns whether the retired bundles have changed. Only then does it read all failures.
     fn find_needless(&mut self, catalog: &Catalog) -> bool {
         let state_in = |catalog: &Catalog, id| catalog.releases().get(id).map(|stored| stored.body.rollout.state);
         let may_differ = changed_keys(self.catalog.releases(), catalog.releases())
@@ -85,19 +105,23 @@ impl Backoffs {
             (self.retired, self.needless) = (retired, BTreeSet::new());
         }
         let known = if has_changed { &empty } else { &self.catalog };
-        for id in changed_keys(known.holds(), catalog.holds()) {
-            let on_retired = |hold: &Hold| hold.bundle.iter().any(|it| self.retired.contains(it)) && hold.is_automatic_backoff();
-            match catalog.holds().get(id).is_some_and(|stored| on_retired(&stored.body)) {
-                true => self.needless.insert(id.clone()),
-                false => self.needless.remove(id),
+        for name in changed_keys(known.failures(), catalog.failures()) {
+            match self.retired.contains(&name.0) && catalog.failures().contains_key(name) {
+                true => self.needless.insert(name.clone()),
+                false => self.needless.remove(name),
             };
         }
         has_changed
     }
 }
 
-/// The bundles that are recalled, or that only withdrawn releases name. If an operator offers one of the latter again, the holds for
-/// its local rollbacks come back.
+/// Whether `wide` blocks all that `narrow` does.
+fn covers(wide: &Failure, narrow: &Failure) -> bool {
+    wide.cause >= narrow.cause && wide.until.is_none_or(|until| narrow.until.is_some_and(|end| end <= until))
+}
+
+/// The bundles that are recalled, or that only withdrawn releases name. If an operator offers one of the latter again, its failures
+/// come back.
 fn retired_bundles(catalog: &Catalog) -> BTreeSet<BundleId> {
     let (mut published, mut named) =
         (BTreeSet::new(), BTreeSet::from_iter(catalog.overrides().values().map(|it| &it.body.bundle)));
@@ -108,56 +132,53 @@ fn retired_bundles(catalog: &Catalog) -> BTreeSet<BundleId> {
     published.into_iter().filter(|bundle| !named.contains(bundle) || is_recalled(catalog, bundle)).cloned().collect()
 }
 
-/// The hold for a local rollback, unless it is written.
-fn after_rollback(
-    catalog: &Catalog,
-    (product, bundle, device): &(ProductId, BundleId, DeviceKey),
-    now: Timestamp,
-) -> Option<HoldSpec> {
-    let id = memory_id(product, device, bundle);
-    let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none());
-    let reason = "the device went back from this bundle by itself: clear it to let it try again";
-    (!is_present && is_storable(catalog, product, bundle)).then(|| spec(id, product, device, bundle, reason, now))
+/// Whether the last outcome of the device with the bundle is a success. It may have failed with one release of it, and not with another.
+fn has_succeeded(fleet_state: &FleetState, release: &Release, device: &DeviceKey) -> bool {
+    let attempts = fleet_state.attempts_at_bundle(&release.product, device, &release.bundle);
+    let outcomes = attempts.filter_map(|(_, attempt)| attempt.outcomes.last().copied());
+    outcomes.max_by_key(|last| last.ingested.arrival).is_some_and(|last| !last.ending.is_failure())
 }
 
-/// The hold for repeated failures, unless it is written or over. Every `limit` failures start another backoff.
+fn retry_of(catalog: &Catalog, product: &ProductId) -> Option<Retry> {
+    catalog.products().get(product)?.body.retry
+}
+
+fn after_rollback(catalog: &Catalog, key: &(ProductId, BundleId, DeviceKey)) -> Option<Failure> {
+    let (product, bundle, device) = key.clone();
+    // A device can name any bundle, and a failure with a missing one would be rejected in every round.
+    let is_known = catalog.bundles().get(&bundle).is_some_and(|stored| stored.body.product == product);
+    is_known.then_some(Failure { product, bundle, device, cause: FailureCause::RolledBack, until: None })
+}
+
+/// Without the product's `retry`, [`STRIKES_MAX`] failed installations are final. With it, every `limit` failures start a wait.
 ///
-/// A device that a failure has left broken does not retry by itself. It is held after one, because the end of the hold tells it to retry.
+/// A device that a failure has left broken does not retry by itself. One is enough then, so that its end tells the device to retry.
 fn after_failures(
     catalog: &Catalog,
     fleet_state: &FleetState,
-    (release, device): &(ReleaseId, DeviceKey),
-    now: Timestamp,
-) -> Option<HoldSpec> {
-    let release = &catalog.releases().get(release)?.body;
-    let (retry, attempt) = (catalog.products().get(&release.product)?.body.retry, fleet_state.attempt(&release.id, device)?);
-    let is_broken = attempt.outcomes.last().is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
-        && fleet_state.device(&release.product, device)?.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
-    let limit = if is_broken { 1 } else { usize::try_from(retry?.limit).unwrap_or(usize::MAX).max(1) };
-    let failed_at = attempt.failures[(attempt.failures.len() / limit * limit).checked_sub(1)?];
-    let until = retry.map(|retry| failed_at.plus(retry.backoff));
-    let id = memory_id(&release.product, device, &release.bundle);
-    let lasts = |hold: &Hold| hold.until.is_none_or(|found| until.is_some_and(|until| found >= until));
-    let is_present = catalog.holds().get(&id).is_some_and(|hold| lasts(&hold.body));
-    let reason = match until {
-        None => "the installation of this bundle failed on the device: clear it to let it try again",
-        Some(_) => "the device failed too often with this bundle",
+    (release, device): (&Release, &DeviceKey),
+    attempt: &Attempt,
+) -> Option<Failure> {
+    let (product, bundle) = (release.product.clone(), release.bundle.clone());
+    let seen = fleet_state.device(&product, device)?;
+    let is_broken = attempt.strikes() > 0 && seen.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
+    let until = match retry_of(catalog, &product) {
+        Some(retry) => {
+            let limit = if is_broken { 1 } else { usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1) };
+            Some(attempt.failures[(attempt.failures.len() / limit * limit).checked_sub(1)?].plus(retry.backoff))
+        }
+        // A device that refuses a downgrade has installed nothing, and waits for a signature.
+        None if is_broken || attempt.strikes() >= STRIKES_MAX && !seen.history.has_refused => None,
+        None => return None,
     };
-    let hold = || HoldSpec { until, ..spec(id, &release.product, device, &release.bundle, reason, now) };
-    (until.is_none_or(|until| until > now) && !is_present).then(hold)
+    Some(Failure { product, bundle, device: device.clone(), cause: FailureCause::Failed, until })
 }
 
-/// A hold on a missing bundle would be rejected in every round.
-fn is_storable(catalog: &Catalog, product: &ProductId, bundle: &BundleId) -> bool {
-    catalog.bundles().get(bundle).is_some_and(|stored| stored.body.product == *product)
-}
-
-/// A hold that lasts until an operator clears it.
-fn spec(id: HoldId, product: &ProductId, device: &DeviceKey, bundle: &BundleId, reason: &str, now: Timestamp) -> HoldSpec {
-    HoldSpec {
-        bundle: Some(bundle.clone()),
-        from: Some(now),
-        reason: reason.to_owned(),
-        ..HoldSpec::new(id, product.clone(), HoldScope::Device(device.clone()), HoldKind::Backoff)
-    }
+/// Replaces some of the holds of earlier cluster versions.
+fn conversion(catalog: &Catalog) -> Option<Command> {
+    let holds = Vec::from_iter(failure_holds::remaining(catalog).take(BATCH_MAX / 2));
+    let is_missing = |it: &&Failure| !catalog.failure(&it.bundle, &it.device).is_some_and(|stored| covers(stored, it));
+    let writes = batch::failures(holds.iter().map(|(_, failure)| failure).filter(is_missing).cloned());
+    let deletions = holds.iter().map(|(id, _)| batch::delete_hold((*id).clone()));
+    (!holds.is_empty()).then(|| Command::Batch(writes.into_iter().chain(deletions).collect()))
 }

@@ -56,7 +56,7 @@ impl<'a> Fleet<'a> {
 
     /// The targets of a release under all its maintenance windows, open or closed; `None` if its product has none.
     pub(crate) fn windows(&self, release: &Release) -> Option<Targets> {
-        let holds = self.catalog.holds_without_automatic_backoffs();
+        let holds = self.catalog.all_holds();
         let windows = holds.filter(|hold| hold.kind == HoldKind::Window && hold.product == release.product);
         let mut windows =
             windows.filter_map(|hold| Some(Restriction::of_hold(self.catalog, self.catalog.holds().get(&hold.id)?))).peekable();

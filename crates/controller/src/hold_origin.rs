@@ -16,17 +16,13 @@ pub enum HoldOrigin {
     RefusedReports,
     /// A gate found that failures are confined to the selected devices.
     Isolation,
-    /// One device failed repeatedly, or rolled back.
-    DeviceFailure,
 }
 
 impl HoldOrigin {
     /// Classifies a hold.
     #[must_use]
     pub fn of(hold: &Hold) -> Self {
-        if hold.is_automatic_backoff() {
-            Self::DeviceFailure
-        } else if hold.bundle.as_ref().is_some_and(|bundle| hold.id == missing_files::hold_id(bundle)) {
+        if hold.bundle.as_ref().is_some_and(|bundle| hold.id == missing_files::hold_id(bundle)) {
             Self::MissingFiles
         } else if hold.release.as_ref().is_some_and(|release| hold.id == quota::hold_id(release)) {
             Self::RefusedReports

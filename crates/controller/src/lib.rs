@@ -10,10 +10,10 @@
 mod adaptive;
 mod after;
 mod ages;
-mod backoff_holds;
 mod batch;
 mod contact;
 mod controller;
+mod device_failures;
 mod device_outcomes;
 mod device_reports;
 mod diff;

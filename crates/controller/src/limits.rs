@@ -10,8 +10,8 @@ pub const ADMIT_KEYS_MAX: usize = 10_000;
 pub const STEP_BYTES_MAX: usize = 256 * 1024;
 /// Keys on a roster; it grows no further.
 pub const ROSTER_KEYS_MAX: usize = tidegate_model::limits::DEVICE_KEYS_MAX;
-/// Holds that one entry writes; the rest follows in the next entries.
-pub const HOLDS_MAX: usize = 1_000;
+/// Holds or failures that one command writes. The rest follows in further commands.
+pub const STEP_OBJECTS_MAX: usize = 1_000;
 /// Commands of one round; what else is due follows in the next round.
 pub const COMMANDS_MAX: usize = 1_024;
 /// Probability that a sequential test stops a release that fails at the tolerated rate.

@@ -1,4 +1,4 @@
-//! The holds and overrides that are active now, kept up to date at the cost of what changes.
+//! The holds, failures and overrides that are active now, kept up to date at the cost of what changes.
 //!
 //! Those that name devices are indexed by device, so that a ledger recounts only these devices when one begins or ends.
 
@@ -29,9 +29,11 @@ impl Restrictions {
         }
         let holds = changed_keys(self.catalog.holds(), catalog.holds()).cloned().map(ObjectRef::Hold);
         let overrides = changed_keys(self.catalog.overrides(), catalog.overrides()).cloned().map(ObjectRef::Override);
+        let failures = changed_keys(self.catalog.failures(), catalog.failures()).cloned();
+        let failures = failures.map(|(bundle, device)| ObjectRef::Failure(bundle, device));
         let due = self.edges.iter().take_while(|(at, _)| *at <= now).map(|(_, name)| name.clone());
         let mut next = Self { catalog: catalog.clone(), now, ..self.clone() };
-        for name in holds.chain(overrides).chain(due) {
+        for name in holds.chain(failures).chain(overrides).chain(due) {
             next.remove(&name);
             next.insert(name);
         }
@@ -82,6 +84,9 @@ impl Restrictions {
         let restriction = match &name {
             ObjectRef::Hold(id) => self.catalog.holds().get(id).map(|hold| Restriction::of_hold(&self.catalog, hold)),
             ObjectRef::Override(id) => self.catalog.overrides().get(id).map(Restriction::of_override),
+            ObjectRef::Failure(bundle, device) => {
+                self.catalog.failures().get(&(bundle.clone(), device.clone())).map(Restriction::of_failure)
+            }
             _ => None, // No other kind restricts devices.
         };
         let Some(restriction) = restriction else { return };

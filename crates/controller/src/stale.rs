@@ -19,6 +19,7 @@ impl Stale {
             || changed_keys(old.cohorts(), new.cohorts()).next().is_some()
             || changed_keys(old.bundles(), new.bundles()).next().is_some()
             || changed_keys(old.attestations(), new.attestations()).next().is_some()
+            || changed_keys(old.failures(), new.failures()).next().is_some()
             || changed_keys(old.holds(), new.holds()).next().is_some();
         if concerns_many {
             return Self::All;

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use tidegate_eligibility::{Reason, Snapshot, Stamp};
 use tidegate_fleet::EventKind::{self, Crashed, Downloading, Installing, RolledBackLocally, Succeeded};
-use tidegate_fleet::breakdown::Breakdown;
+use tidegate_fleet::breakdown::{Breakdown, Counted, Share};
 use tidegate_fleet::census::Census;
 use tidegate_fleet::known::Loaded;
 use tidegate_fleet::status::{Cause, FleetStatus};
@@ -232,13 +232,31 @@ fn a_breakdown_gives_each_value_its_share_of_its_group() {
         check(&mut runner, name, version, &[("model", model), ("patch", patch)], None);
     }
     let count = |of: Option<&str>| {
-        let (breakdown, catalog) =
-            (Breakdown { of: of.map(str::to_owned), by: vec!["model".to_owned()], ..Default::default() }, runner.state.catalog());
-        let shares = breakdown.count(catalog, &runner.fleet_state, &catalog.products()[&os()].body, runner.now).unwrap();
+        let breakdown = Breakdown { of: of.map(str::to_owned), by: vec!["model".to_owned()], ..Default::default() };
+        let shares = scan(&runner, &breakdown);
         Vec::from_iter(shares.iter().map(|it| format!("{} {} {}/{}", it.group[0], it.value, it.devices, it.group_devices)))
     };
     assert_eq!(count(Some("patch")), ["a 05 1/3", "a 06 2/3", "b 06 1/1"]);
     assert_eq!(count(None), ["a 7.7 1/3", "a 1.0.0 2/3", "b 1.0.0 1/1"]);
+}
+
+/// Counts each range of keys by itself.
+fn scan(runner: &Runner, breakdown: &Breakdown) -> Vec<Share> {
+    let inputs @ (catalog, fleet_state) = (runner.state.catalog(), &runner.fleet_state);
+    let count = |range| breakdown.count(inputs, &catalog.products()[&os()].body, [range].into_iter(), runner.now).unwrap();
+    Counted::sum(fleet_state.key_ranges(&os()).into_iter().map(count)).unwrap()
+}
+
+#[test]
+fn a_report_splits_the_fleet_whatever_its_keys_and_counts_each_device_once() {
+    let mut runner = completed();
+    let before: u64 = scan(&runner, &Breakdown::default()).iter().map(|share| share.devices).sum();
+    let odd = ["a", "ab", "abc", "ü", "\u{10ffff}", "\u{10ffff}\u{10ffff}z"].map(str::to_owned);
+    for key in (0..300).map(|number| format!("serial-{number:05}")).chain(odd) {
+        check(&mut runner, &key, "1.0.0", &[], None);
+    }
+    assert!(runner.fleet_state.key_ranges(&os()).len() >= 30);
+    assert_eq!(scan(&runner, &Breakdown::default()).iter().map(|share| share.devices).sum::<u64>(), before + 306);
 }
 
 #[test]
@@ -246,9 +264,8 @@ fn the_counters_give_the_same_report_as_a_scan_or_none() {
     let (mut runner, breakdown) = (completed(), Breakdown::default());
     for (name, version, can_tell) in [("d1", "0.0.0", true), ("d2", "1.0.0", true), ("d3", "1.0.0", true), ("d4", "7.7", false)] {
         check(&mut runner, name, version, &[], None);
-        let catalog = runner.state.catalog();
-        let scanned = breakdown.count(catalog, &runner.fleet_state, &catalog.products()[&os()].body, runner.now);
-        assert_eq!(breakdown.by_counters(catalog, &status(&runner).releases), scanned.filter(|_| can_tell), "{name}");
+        let counted = Breakdown::by_counters(runner.state.catalog(), &status(&runner).releases);
+        assert_eq!(counted, can_tell.then(|| scan(&runner, &breakdown)), "{name}");
     }
 }
 

@@ -30,6 +30,19 @@ fn g_66_more_failures_than_the_limit_pause_the_rollout() {
     assert_eq!(runner.try_act("r1", Verb::Resume { acknowledge: false }, None), Err(tidegate_machine::Code::GateNotAcknowledged));
 }
 
+#[test]
+fn failed_downloads_neither_fail_a_fixed_limit_nor_make_a_sample() {
+    let mut runner = Runner::with(canary("r1", Gate { max_failure_share: Some(share(20)), ..sample(4) }));
+    runner.sees(0..20, &[]);
+    for device in 0..6 {
+        runner.reports(device, "r1", Failed, "DOWNLOAD_FAILED");
+    }
+    runner.at(HOUR).expect("r1", "Active canary RUNNING");
+    assert_eq!(runner.decision("d0", &[]), "OFFER_LATEST r1");
+    runner.reported(0..3, "r1", Succeeded).reported(3..4, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    assert_eq!(counted(&runner), (4, 3, 1));
+}
+
 /// The attempted, succeeded and failed counts of `r1`.
 fn counted(runner: &Runner) -> (u64, u64, u64) {
     let counts = runner.explain("r1").counts;

@@ -4,8 +4,8 @@ use tidegate_controller::Controller;
 use tidegate_fleet::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_machine::Code;
 use tidegate_model::{
-    Command, ControllerStep, Exposure, Gate, HoldId, HoldKind, HoldScope, ObjectRef, Policy, Ramp, ReleaseSpec, RolloutState,
-    Span, Spec, Trigger, Verb,
+    Command, ControllerStep, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Ramp, ReleaseSpec,
+    RolloutState, Span, Spec, Trigger, Verb,
 };
 
 use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, after, canary, hold, retrying, stage, staged};
@@ -215,26 +215,26 @@ fn g_83_what_a_device_rolled_back_is_not_offered_until_an_operator_clears_it() {
 }
 
 #[test]
-fn the_holds_on_a_bundle_last_only_while_a_release_can_offer_it() {
+fn the_failures_with_a_bundle_last_only_while_a_release_can_offer_it() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
-    let holds = |runner: &Runner| runner.state.catalog().holds().len();
+    let failures = |runner: &Runner| runner.state.catalog().failures().len();
     runner.reported(1..601, "r1", RolledBackLocally).act("r1", Verb::Pause);
-    assert_eq!(holds(&runner), 600);
+    assert_eq!(failures(&runner), 600);
     runner.act_because(
         "r1",
         Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: false },
         "test",
     );
-    assert_eq!(holds(&runner), 0);
+    assert_eq!(failures(&runner), 0);
     runner.reported(601..602, "r1", RolledBackLocally);
-    assert_eq!(holds(&runner), 0);
+    assert_eq!(failures(&runner), 0);
     let again = ReleaseSpec {
         id: crate::support::release_id("again"),
         cohort: crate::support::cohort_id("beta"),
         ..crate::support::release(1)
     };
     runner.apply(vec![Spec::Cohort(crate::support::cohort("beta")), Spec::Release(Box::new(again))]);
-    assert_eq!(holds(&runner), 601, "a draft of the same bundle brings them back");
+    assert_eq!(failures(&runner), 601, "a draft of the same bundle brings them back");
 }
 
 #[test]
@@ -256,12 +256,44 @@ fn too_many_failed_attempts_start_a_backoff() {
     assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.act("r1", Verb::Clear { device: crate::support::key("d1") });
     assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
-    // Without a limit, never.
-    let mut patient = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
-    for _ in 0..20 {
-        patient.reported(1..2, "r1", Failed);
-    }
-    assert_eq!(patient.decision("d1", &[]), "OFFER_LATEST r1");
+}
+
+#[test]
+fn a_bundle_that_has_failed_twice_is_not_offered_again_until_it_is_cleared_or_has_succeeded() {
+    let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
+    runner.act("r1", Verb::Complete).reported(1..5, "r1", Failed).at(HOUR).reported(1..4, "r1", Failed).at(999 * HOUR);
+    let decisions = |runner: &Runner| ["d1", "d2", "d3", "d4"].map(|device| runner.decision(device, &[]));
+    assert_eq!(decisions(&runner), ["HOLD_BACKOFF", "HOLD_BACKOFF", "HOLD_BACKOFF", "OFFER_LATEST r1"]);
+    assert!(runner.state.catalog().holds().is_empty());
+    runner.act("r1", Verb::Clear { device: crate::support::key("d1") }).reported(2..3, "r1", Succeeded);
+    assert_eq!(decisions(&runner), ["OFFER_LATEST r1", "OFFER_LATEST r1", "HOLD_BACKOFF", "OFFER_LATEST r1"]);
+    runner.delete(ObjectRef::Failure(runner.release("r1").bundle.clone(), crate::support::key("d3")));
+    assert_eq!(runner.decision("d3", &[]), "HOLD_BACKOFF", "only `clear` resets the attempt");
+    runner.apply(vec![Spec::Product(retrying(1, 24))]);
+    assert_eq!(runner.decision("d3", &[]), "OFFER_LATEST r1", "`retry` also applies to earlier failures");
+}
+
+#[test]
+fn the_holds_of_earlier_cluster_versions_become_failures() {
+    let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
+    let (bundle, os) = (runner.release("r1").bundle.clone(), crate::support::os());
+    let old = |number: u64| {
+        let device = crate::support::key(&format!("d{number}"));
+        let id = tidegate_machine::failure_holds::id(&os, &device, &bundle);
+        let until = number.is_multiple_of(2).then(|| crate::support::after(HOUR));
+        let hold = HoldSpec::new(id, os.clone(), HoldScope::Device(device), HoldKind::Backoff);
+        HoldSpec { bundle: Some(bundle.clone()), until, ..hold }
+    };
+    let own = HoldSpec { id: HoldId::new("memory-leak").unwrap(), ..old(701) };
+    runner.apply((1..701).map(old).chain([own]).map(Spec::Hold).collect());
+    let catalog = runner.state.catalog();
+    assert_eq!(
+        (Vec::from_iter(catalog.holds().keys().map(HoldId::as_str)), catalog.failures().len()),
+        (vec!["memory-leak"], 700)
+    );
+    assert_eq!(["d1", "d2"].map(|device| runner.decision(device, &[])), ["HOLD_BACKOFF"; 2]);
+    runner.at(HOUR);
+    assert_eq!(["d1", "d2"].map(|device| runner.decision(device, &[])), ["HOLD_BACKOFF", "OFFER_LATEST r1"]);
 }
 
 #[test]
@@ -270,8 +302,6 @@ fn a_local_rollback_overrides_a_backoff() {
     runner.apply(vec![Spec::Product(retrying(1, 24))]).reported(1..2, "r1", Failed).reported(1..2, "r1", RolledBackLocally);
     runner.at(999 * HOUR);
     assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
-    let id: HoldId = tidegate_model::memory_id(&crate::support::os(), &crate::support::key("d1"), &runner.release("r1").bundle);
-    assert!(runner.state.catalog().get(&ObjectRef::Hold(id)).is_some());
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tidegate_controller::{expired_attempts, plan_pruning};
 use tidegate_fleet::EventKind::{Installing, RolledBackLocally, Succeeded};
 use tidegate_machine::Code;
-use tidegate_machine::retention::{Kept, clear_excess_holds, first_batch};
+use tidegate_machine::retention::{Kept, clear_excess_failures, first_batch};
 use tidegate_model::{
     Bundle, BundleState, Command, HoldKind, HoldScope, HoldSpec, ObjectRef, PruneReleases, ReleaseId, ReleaseSpec,
     RetentionChange, RetentionRule, Span, Spec, Verb, roster,
@@ -94,7 +94,7 @@ fn pruning_deletes_bundles_holds_and_attempts_and_closes_the_gaps() {
     let mut runner = history(|number, spec| spec.required = number == 1);
     let limited = HoldSpec { release: Some(release_id("r3")), ..hold("h", HoldKind::Safeguard, HoldScope::Product) };
     runner.apply(vec![Spec::Hold(limited)]).reported(0..3, "r4", RolledBackLocally);
-    assert_eq!(runner.state.catalog().holds().len(), 4);
+    assert_eq!((runner.state.catalog().holds().len(), runner.state.catalog().failures().len()), (1, 3));
     let rule = RetentionRule { keep: 2, min_age: Span::ZERO };
     let plan = plan_pruning(&runner.state, (&runner.fleet_state, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now);
     let batch = first_batch(&runner.state, &os(), &plan);
@@ -103,26 +103,28 @@ fn pruning_deletes_bundles_holds_and_attempts_and_closes_the_gaps() {
     let edges: Vec<_> =
         catalog.releases().values().map(|it| (it.body.id.as_str(), it.body.next.as_ref().map(ReleaseId::as_str))).collect();
     assert_eq!(edges, [("r0", Some("r1")), ("r1", Some("r6")), ("r6", Some("r7")), ("r7", None)]);
-    assert_eq!((catalog.bundles().len(), catalog.holds().len()), (4, 0));
+    assert_eq!((catalog.bundles().len(), catalog.holds().len() + catalog.failures().len()), (4, 0));
     let expired = expired_attempts(&runner.state, &runner.fleet_state, runner.now);
     runner.fleet_state.forget(&expired);
     assert_eq!(runner.fleet_state.usage(&os()).attempts, 0);
 }
 
 #[test]
-fn holds_beyond_one_command_are_cleared_only_if_nothing_else_keeps_their_release() {
+fn failures_beyond_one_command_are_cleared_only_if_nothing_else_keeps_their_release() {
     let plan = |runner: &Runner| {
         let rule = RetentionRule { keep: 0, min_age: Span::ZERO };
         plan_pruning(&runner.state, (&runner.fleet_state, &BTreeSet::new()), &os(), rule, &BTreeSet::new(), runner.now)
     };
     let mut runner = history(|_, _| {});
-    runner.reported(0..8_000, "r2", RolledBackLocally);
+    runner.reported(0..tidegate_machine::limits::CASCADE_OBJECTS_MAX, "r2", RolledBackLocally);
     let mut needed = runner.clone();
     needed.reported(0..1, "r3", Succeeded);
-    assert!(kept(&needed, 0, 0).starts_with("r2 ROLLBACK_TARGET") && clear_excess_holds(&needed.state, &plan(&needed)).is_none());
+    assert!(
+        kept(&needed, 0, 0).starts_with("r2 ROLLBACK_TARGET") && clear_excess_failures(&needed.state, &plan(&needed)).is_none()
+    );
 
     assert!(kept(&runner, 0, 0).starts_with("r2 TOO_MANY_HOLDS"));
-    while let Some(command) = clear_excess_holds(&runner.state, &plan(&runner)) {
+    while let Some(command) = clear_excess_failures(&runner.state, &plan(&runner)) {
         runner.propose("controller", command).unwrap();
     }
     assert_eq!(kept(&runner, 0, 0), "r6 ROLLBACK_TARGET, r7 NEWEST");

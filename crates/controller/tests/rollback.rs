@@ -283,7 +283,7 @@ fn a_few_failures_among_many_that_went_back_do_not_halt_it() {
     (10..90).for_each(|device| checks(runner.at(60), device, "r1", None));
     runner.reported(0..10, "r1", Failed);
     assert_eq!(next(&runner, "r2", &[]), "OFFER_REVERT r1");
-    assert!(runner.state.catalog().holds().is_empty(), "obeying a rollback is no failure");
+    assert!(runner.state.catalog().failures().is_empty(), "obeying a rollback is no failure");
 }
 
 #[test]
@@ -503,7 +503,7 @@ fn a_failed_repair_is_held_until_it_is_cleared() {
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");
     assert_eq!(next(runner.at(5).reported(1..2, "r1", Failed), "r1", &broken), "WITHDRAWN -");
-    assert_eq!(runner.state.catalog().holds().len(), 1);
+    assert_eq!(runner.state.catalog().failures().len(), 1);
 }
 
 #[test]

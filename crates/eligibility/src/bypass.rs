@@ -31,9 +31,9 @@ pub(crate) enum Check {
     OptOut,
     /// Consent holds.
     Consent,
-    /// Back-off holds that end.
+    /// A failed installation, and back-off holds that end.
     Backoff,
-    /// The permanent back-off after a local rollback.
+    /// A local rollback, and back-off holds without an end.
     Memory,
     /// Repair, Quarantine, Freeze, Safeguard.
     Hard,

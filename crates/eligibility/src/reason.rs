@@ -57,7 +57,7 @@ reasons! {
     HoldSafeguard "HOLD_SAFEGUARD" "held: known to harm this kind of device",
     HoldOptedOut "HOLD_OPTED_OUT" "held: the owner does not want updates",
     HoldConsent "HOLD_CONSENT" "held: the owner has not agreed yet",
-    HoldBackoff "HOLD_BACKOFF" "held: the update failed too often, or was rolled back locally",
+    HoldBackoff "HOLD_BACKOFF" "held: the update has failed on this device, or was rolled back locally",
     HoldWindow "HOLD_WINDOW" "held: outside the maintenance window",
     UpToDateOverride "UP_TO_DATE_OVERRIDE" "the device runs the bundle of its override",
     OverrideUnavailable "OVERRIDE_UNAVAILABLE" "the override's bundle cannot be offered to this device",

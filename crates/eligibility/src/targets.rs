@@ -88,12 +88,14 @@ pub struct Installed<'c> {
 }
 
 impl Targets {
-    /// The targets at `now`. Reads all holds and overrides.
+    /// The targets at `now`. Reads all holds, failures and overrides.
     #[must_use]
     pub fn of(catalog: &Catalog, release: &Release, now: Timestamp) -> Self {
         let holds = catalog.holds().values().filter(|hold| hold.body.product == release.product);
         let overrides = catalog.overrides().values().filter(|pin| pin.body.product == release.product);
         let all = holds.map(|hold| Restriction::of_hold(catalog, hold)).chain(overrides.map(Restriction::of_override));
+        let failures = catalog.failures().values().filter(|failure| failure.body.bundle == release.bundle);
+        let all = all.chain(failures.map(Restriction::of_failure));
         Self::under(catalog, release, all.filter(|restriction| restriction.state_at(now).0))
     }
 

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use tidegate_model::{
     Attestation, AttestationKind, Bundle, BundleId, Catalog, CatalogChange, Cohort, CohortId, Created, Device, DeviceKey,
-    GraphPlacement, Hold, HoldId, HoldKind, HoldScope, InstallMode, Object, Override, OverrideId, OverrideTarget, Policy,
-    Principal, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt, Selector, Span, StageState,
-    Stored, Timestamp, Urgency, VersionText,
+    Failure, FailureCause, GraphPlacement, Hold, HoldId, HoldKind, HoldScope, InstallMode, Object, Override, OverrideId,
+    OverrideTarget, Policy, Principal, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt,
+    Selector, Span, StageState, Stored, Timestamp, Urgency, VersionText,
 };
 
 pub(crate) use dice::Dice;
@@ -187,6 +187,17 @@ impl World {
         };
         edit(&mut body);
         self.put(|version, created| Object::Hold(Arc::new(Stored { version, created, body })));
+    }
+
+    pub(crate) fn failure(&mut self, bundle: &str, device: &str, cause: FailureCause, until: Option<Timestamp>) {
+        let body = Failure {
+            product: ProductId::new("os").unwrap(),
+            bundle: bundle_id(bundle),
+            device: device_key(device),
+            cause,
+            until,
+        };
+        self.put(|version, created| Object::Failure(Arc::new(Stored { version, created, body })));
     }
 
     pub(crate) fn overriding(&mut self, bundle: &str, edit: impl FnOnce(&mut Override)) {

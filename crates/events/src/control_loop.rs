@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tidegate_controller::is_gate_failure;
 use tidegate_fleet::FleetState;
 use tidegate_machine::Code;
-use tidegate_model::{Command, HoldKind, Spec};
+use tidegate_model::{Command, Spec};
 use tidegate_platform::{Backoff, BootTime};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{ErrorClass, Result};
@@ -242,7 +242,7 @@ impl Events {
 /// Whether a gated rollout is unsafe until the command is written: a gate failure, or a hold for a failing group of devices or for
 /// refused reports.
 fn is_verdict(command: &Command) -> bool {
-    let begins_hold = |spec: &Spec| matches!(spec, Spec::Hold(hold) if hold.kind != HoldKind::Backoff && hold.until.is_none());
+    let begins_hold = |spec: &Spec| matches!(spec, Spec::Hold(hold) if hold.until.is_none());
     is_gate_failure(command)
         || matches!(command, Command::Apply(documents) if documents.iter().any(|document| begins_hold(&document.spec)))
 }

@@ -19,6 +19,7 @@ pub(crate) fn task(command: &Command) -> String {
         (Command::ControllerStep(step), _) => format!("take the next step of rollout {}", step.release),
         (Command::Transition(transition), _) => format!("change the state of rollout {}", transition.release),
         (_, Some(Spec::Hold(hold))) => format!("write the automatic {} holds of product {}", hold.kind.as_str(), hold.product),
+        (_, Some(Spec::Failure(failure))) => format!("record the failures of devices of product {}", failure.product),
         _ => "write an automatic change".to_owned(), // The controller's other commands are rare.
     }
 }

@@ -1,5 +1,8 @@
 //! One device's reports about one release.
 
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
 use tidegate_model::{ReleaseId, Span, Timestamp};
 
 use crate::event::{Ending, Event, EventKind};
@@ -195,6 +198,26 @@ impl Attempt {
     /// Whether its last outcome is a failure.
     pub fn has_failed(&self) -> bool {
         self.outcomes.last().is_some_and(|last| last.ending.is_failure())
+    }
+
+    /// Its failed installations since its last success. Reports with the same timestamp are copies of one.
+    pub fn strikes(&self) -> usize {
+        let failures = self.outcomes.iter().rev().take_while(|outcome| outcome.ending.is_failure());
+        BTreeSet::from_iter(failures.filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at)).len()
+    }
+
+    /// Whether it has succeeded after a failure.
+    pub fn has_recovered(&self) -> bool {
+        !self.failures.is_empty() && self.healthy_since().is_some()
+    }
+
+    /// The attempt as if no download had failed, which says nothing about the release. `None` if it has not come further.
+    pub fn without_failed_downloads(&self) -> Option<Cow<'_, Self>> {
+        if self.outcomes.iter().all(|outcome| !outcome.is_download_error) {
+            return Some(Cow::Borrowed(self));
+        }
+        let outcomes = Vec::from_iter(self.outcomes.iter().filter(|outcome| !outcome.is_download_error).copied());
+        (!outcomes.is_empty() || self.is_installing()).then(|| Cow::Owned(Self { outcomes, ..self.clone() }))
     }
 
     /// Whether its last failure keeps the device from another attempt. A failed download does so only for a time, and the first not at all.

@@ -6,6 +6,7 @@ use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, CohortId, Product, ReleaseId, Timestamp, version_of};
 
 use crate::census::{Condition, Signs, is_in_service};
+use crate::key_range::KeyRange;
 use crate::known::Loaded;
 use crate::limits::BREAKDOWN_ROWS_MAX;
 use crate::status::ByRelease;
@@ -41,9 +42,13 @@ pub struct Share {
 }
 
 impl Breakdown {
-    /// The shares by the running counters; `None` if those cannot tell them. They have no attributes, and no version without a release.
-    pub fn by_counters(&self, catalog: &Catalog, counted: &ByRelease) -> Option<Vec<Share>> {
-        (self.of.is_none() && self.by.is_empty() && self.filter == DeviceFilter::default()).then_some(())?;
+    /// Whether it counts the versions of all devices, and nothing else.
+    pub fn is_plain(&self) -> bool {
+        self.of.is_none() && self.by.is_empty() && self.filter == DeviceFilter::default()
+    }
+
+    /// The shares of a [plain](Self::is_plain) breakdown by the running counters; `None` if a device runs a version without a release.
+    pub fn by_counters(catalog: &Catalog, counted: &ByRelease) -> Option<Vec<Share>> {
         let (mut releases, group_devices) = (BTreeMap::<_, u64>::new(), counted.values().sum());
         for ((_, release), devices) in counted {
             *releases.entry(release.as_ref()?).or_default() += devices;
@@ -56,15 +61,25 @@ impl Breakdown {
         Some(releases.into_iter().map(share).collect())
     }
 
-    /// The shares in the order of their groups; `None` if there are more than [`BREAKDOWN_ROWS_MAX`]. It reads every device that the
-    /// filter may admit.
-    pub fn count(&self, catalog: &Catalog, fleet_state: &FleetState, product: &Product, now: Timestamp) -> Option<Vec<Share>> {
+    /// Counts the devices of some ranges of keys that the filter may admit; `None` if they give more than [`BREAKDOWN_ROWS_MAX`] rows.
+    pub fn count(
+        &self,
+        (catalog, fleet_state): (&Catalog, &FleetState),
+        product: &Product,
+        ranges: impl Iterator<Item = KeyRange>,
+        now: Timestamp,
+    ) -> Option<Counted> {
         let (membership, mut shares, mut key) =
             (Membership::of(catalog, product), BTreeMap::<String, Share>::new(), String::new());
-        for device in Loaded::search(catalog, fleet_state, &product.id, self.filter.terms(), None) {
+        let needs_cohort = self.of.iter().chain(&self.by).chain(self.filter.attributes.keys()).any(|name| name == "cohort");
+        let devices = ranges.flat_map(|KeyRange { first, end }| {
+            let devices = Loaded::search(catalog, fleet_state, &product.id, self.filter.terms(), first);
+            devices.take_while(move |device| end.as_ref().is_none_or(|end| device.key < *end))
+        });
+        for device in devices {
             let known = device.known();
-            let (cohort, condition) =
-                (membership.cohort_of(known.record, &known), Signs::of(product, known.seen).condition(product, now));
+            let cohort = needs_cohort.then(|| membership.cohort_of(known.record, &known)).flatten();
+            let condition = Signs::of(product, known.seen).condition(product, now);
             let is_counted = condition != Condition::Departed || self.filter.condition.is_some();
             if !is_counted || !is_in_service(&known) || !self.filter.admits(&known, cohort, || condition) {
                 continue;
@@ -99,12 +114,27 @@ impl Breakdown {
                 Share { group, value: value.to_owned(), release: release.cloned(), devices: 1, group_devices: 0 },
             );
         }
+        Some(Counted(shares))
+    }
+}
+
+/// The shares of some devices, by their group and value.
+#[derive(Debug)]
+pub struct Counted(BTreeMap<String, Share>);
+
+impl Counted {
+    /// The shares of all parts, in the order of their groups; `None` if there are more than [`BREAKDOWN_ROWS_MAX`].
+    pub fn sum(parts: impl IntoIterator<Item = Self>) -> Option<Vec<Share>> {
+        let mut shares = BTreeMap::<String, Share>::new();
+        for (key, share) in parts.into_iter().flat_map(|part| part.0) {
+            shares.entry(key).and_modify(|sum| sum.devices += share.devices).or_insert(share);
+        }
         let mut shares = Vec::from_iter(shares.into_values());
         shares.sort_by(|one, other| one.group.cmp(&other.group));
         for group in shares.chunk_by_mut(|one, other| one.group == other.group) {
             let total = group.iter().map(|share| share.devices).sum();
             group.iter_mut().for_each(|share| share.group_devices = total);
         }
-        Some(shares)
+        (shares.len() <= BREAKDOWN_ROWS_MAX).then_some(shares)
     }
 }

@@ -36,7 +36,8 @@ pack_fields!(FleetState {
     failed_gates,
     acknowledged,
     failed_attempts,
-    newly_unhealthy
+    newly_unhealthy;
+    recovered
 });
 pack_fields!(SeenIds { counts, deleted, today; days });
 pack_fields!(Tables { last; devices, attempts, registers, index, changes, version, lineage });

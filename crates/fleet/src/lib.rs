@@ -22,6 +22,7 @@ pub mod index;
 mod indexed;
 mod inference;
 pub mod join;
+pub mod key_range;
 pub mod known;
 pub mod known_devices;
 mod last_check;

@@ -93,3 +93,12 @@ pub const BREAKDOWN_ROWS_MAX: usize = 10_000;
 pub const NAME_SEARCH_ROWS: usize = 1_024;
 /// Devices of one product that a host name finds; the others are left out.
 pub const NAMED_DEVICES_MAX: usize = 10;
+/// The ranges of keys into which a report tries to split a fleet, so that its threads finish at about the same time.
+pub(crate) const KEY_RANGES_MIN: u64 = 32;
+/// The most ranges. The last one has all further keys.
+pub(crate) const KEY_RANGES_MAX: usize = 512;
+/// The longest prefix by which keys are split. Keys that share more are in one range.
+pub(crate) const KEY_PREFIX_CHARS_MAX: usize = 48;
+/// The failed installations after which a device has failed a release, for gates and for offers. Many first failures have a cause that
+/// passes, such as a low battery, and taking them as final would stop good releases.
+pub const STRIKES_MAX: usize = 2;

@@ -213,7 +213,7 @@ impl FleetState {
     }
 
     /// The device's attempts at the releases of a bundle.
-    pub(crate) fn attempts_at_bundle(
+    pub fn attempts_at_bundle(
         &self,
         product: &ProductId,
         device: &DeviceKey,

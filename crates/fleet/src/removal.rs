@@ -53,6 +53,7 @@ impl FleetState {
                     ReleaseAttempts { codes, forgotten, ..ReleaseAttempts::new(product, bundle, self.tables.create()) },
                 );
             }
+            self.recovered = self.recovered.iter().filter(|(of, _)| of != release).cloned().collect();
             self.failed_attempts = self
                 .failed_attempts
                 .iter()

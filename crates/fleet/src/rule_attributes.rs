@@ -22,7 +22,7 @@ impl RuleAttributes {
         let releases = || catalog.releases().values().map(|stored| &stored.body).filter(|release| release.product == *product);
         let stages =
             || releases().filter_map(|release| catalog.policies().get(&release.id)).flat_map(|policy| &policy.body.stages);
-        let holds = catalog.holds_without_automatic_backoffs().filter(|hold| hold.product == *product);
+        let holds = catalog.all_holds().filter(|hold| hold.product == *product);
         let holds = holds.filter_map(|hold| if let HoldScope::Selector(selector) = &hold.scope { Some(selector) } else { None });
         let pins = catalog.overrides().values().map(|stored| &stored.body).filter(|pin| pin.product == *product);
         let pins =

@@ -70,10 +70,12 @@ pub struct FleetState {
     pub(crate) failed_gates: OrdSet<ReleaseId>,
     /// Time of the last acknowledgement of a failed gate, and `arrivals` at that point.
     pub(crate) acknowledged: OrdMap<ReleaseId, (Timestamp, u64)>,
-    /// Index of attempts with failures, for finding new backoffs without a scan.
+    /// Index of attempts with failures, for finding new ones without a scan.
     pub failed_attempts: OrdMap<(ReleaseId, DeviceKey), (usize, Timestamp)>,
-    /// The failed attempts that their devices have since named as unhealthy. It only wakes the backoffs, and is not stored.
+    /// The failed attempts that their devices have since named as unhealthy. It only wakes the controller.
     pub newly_unhealthy: OrdSet<(ReleaseId, DeviceKey)>,
+    /// The failed attempts that have succeeded since. Likewise, and it is not stored.
+    pub recovered: OrdSet<(ReleaseId, DeviceKey)>,
 }
 
 /// What is known about the rows of one product.

@@ -95,6 +95,11 @@ impl FleetState {
             (Some(_), None) => drop(self.failed_attempts.remove(&(release.clone(), key.clone()))),
             (_, Some(_)) | (None, None) => {}
         }
+        match (old.is_some_and(Attempt::has_recovered), new.as_ref().is_some_and(Attempt::has_recovered)) {
+            (false, true) => drop(self.recovered.insert((release.clone(), key.clone()))),
+            (true, false) => drop(self.recovered.remove(&(release.clone(), key.clone()))),
+            (false, false) | (true, true) => {}
+        }
         if let Some(new) = &new {
             let ended_at = new.outcomes.last().map(|outcome| outcome.ingested.at);
             attempts.last_report_at = attempts.last_report_at.max(ended_at).max(new.reported_at).max(new.began_at);

@@ -16,6 +16,7 @@ mod edit;
 pub mod environments;
 pub mod epoch;
 mod exclusions;
+pub mod failure_holds;
 mod fleet_limits;
 mod follows;
 mod graph;

@@ -1,6 +1,6 @@
 //! Which entries may use what is set aside for stops and reverts: request table entries, disk space, and a commit without delay.
 
-use tidegate_model::{BundleState, Command, Entry, HoldKind, Spec, StepAction, TrustChange};
+use tidegate_model::{BundleState, Command, Entry, Spec, StepAction, TrustChange};
 
 use crate::impact::Impact;
 use crate::limits::REPEATED_STOP_OBJECTS_MAX;
@@ -33,11 +33,10 @@ fn is_worth_trying(command: &Command) -> bool {
     match command {
         Command::Transition(_) | Command::Rollback(_) => true,
         Command::Apply(_) | Command::Merge(_) => command.documents().any(|document| match &document.spec {
-            // The controller writes one for each failed device, which would use up the reserve.
-            Spec::Hold(hold) => hold.kind != HoldKind::Backoff,
+            Spec::Hold(_) => true,
             Spec::Bundle(bundle) => bundle.state == BundleState::Recalled,
             Spec::Release(release) => release.disabled == Some(true) || release.dead_end,
-            _ => false, // No other kind can stop an offer.
+            _ => false, // Only failures can too, and the controller writes so many that they would use up the reserve.
         }),
         Command::ControllerStep(command) => {
             matches!(command.step, StepAction::Fail { .. } | StepAction::Freeze { .. } | StepAction::SetHeld(_))

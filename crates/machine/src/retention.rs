@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{
-    Bundle, BundleId, BundleState, Catalog, Command, HoldScope, InstallMode, ObjectKind, ObjectRef, ProductId, Release,
-    ReleaseId, Requirement, RolloutState, Scheme, Transition, Urgency, Verb, continuous, full_files, named_enum, waitlist,
+    Bundle, BundleId, BundleState, Catalog, Command, InstallMode, ObjectKind, ObjectRef, ProductId, Release, ReleaseId,
+    Requirement, RolloutState, Scheme, Transition, Urgency, Verb, continuous, full_files, named_enum, waitlist,
 };
 
 use crate::index::Index;
@@ -47,7 +47,7 @@ named_enum! {
         Referenced = "REFERENCED",
         /// Another release that stays has its bundle.
         SharedBundle = "SHARED_BUNDLE",
-        /// Nothing needs it, but it has more holds than one command can delete.
+        /// Nothing needs it, but it has more holds and failures than one command can delete.
         TooManyHolds = "TOO_MANY_HOLDS",
     }
 }
@@ -93,18 +93,16 @@ pub fn first_batch(state: &State, product: &ProductId, plan: &Plan) -> Vec<Relea
     pruning.plan(product, wanted).into_iter().filter(|(_, kept)| kept.is_none()).map(|(id, _)| id).collect()
 }
 
-/// A command that clears some of the automatic holds for which alone `plan` keeps a release.
+/// A command that clears some of the failures for which alone `plan` keeps a release.
 #[must_use]
-pub fn clear_excess_holds(state: &State, plan: &Plan) -> Option<Command> {
+pub fn clear_excess_failures(state: &State, plan: &Plan) -> Option<Command> {
     let catalog = state.catalog();
     let too_large = plan.iter().filter(|(_, kept)| **kept == Some(Kept::TooManyHolds));
     let clears = too_large.filter_map(|(id, _)| catalog.releases().get(id)).flat_map(|stored| {
         let users = Vec::from_iter(state.index.users(&ObjectRef::Bundle(stored.body.bundle.clone())).cloned());
         users.into_iter().filter_map(|user| {
-            let ObjectRef::Hold(id) = user else { return None };
-            let hold = &catalog.holds().get(&id).filter(|it| it.body.is_automatic_backoff())?.body;
-            let HoldScope::Device(device) = &hold.scope else { return None };
-            Some(Command::Transition(Transition::new(stored.body.id.clone(), Verb::Clear { device: device.clone() })))
+            let ObjectRef::Failure(_, device) = user else { return None };
+            Some(Command::Transition(Transition::new(stored.body.id.clone(), Verb::Clear { device })))
         })
     });
     let clears = Vec::from_iter(clears.take(BATCH_MAX));
@@ -209,7 +207,7 @@ impl<'a> Pruning<'a> {
         names.iter().flat_map(|name| self.index.users(name)).any(|user| match user {
             // The trigger of a published release has fired.
             ObjectRef::Release(id) | ObjectRef::Policy(id) => self.catalog.releases().get(id).is_none_or(|it| !it.body.linked),
-            user => !matches!(user.kind(), ObjectKind::Hold | ObjectKind::Attestation),
+            user => !matches!(user.kind(), ObjectKind::Hold | ObjectKind::Attestation | ObjectKind::Failure),
         })
     }
 
@@ -220,7 +218,9 @@ impl<'a> Pruning<'a> {
         let platforms = |bundle: &'a Bundle| full_files(&bundle.artifacts).map(|it| &it.platform);
         let names = [ObjectRef::Release(later.id.clone()), ObjectRef::Bundle(later.bundle.clone())];
         let is_held = names.iter().flat_map(|name| self.index.users(name)).any(|user| match user {
-            ObjectRef::Hold(id) => self.catalog.holds().get(id).is_some_and(|hold| !hold.body.is_automatic_backoff()),
+            ObjectRef::Hold(id) => {
+                self.catalog.holds().get(id).is_some_and(|hold| crate::failure_holds::as_failure(&hold.body).is_none())
+            }
             _ => false, // Only a hold keeps devices from it.
         });
         can_revert_to(self.catalog, later)

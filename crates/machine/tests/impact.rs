@@ -290,7 +290,7 @@ fn stops_and_their_repetitions_may_use_the_reserve_at_any_cluster_version() {
     {
         assert!(may_use(&stop), "{stop:?}");
     }
-    let backoff = put(Spec::Hold(HoldSpec { kind: HoldKind::Backoff, ..hold("b", 1) }));
+    let backoff = put(Spec::Failure(crate::world::failure(0)));
     for other in [transition(2, ADVANCE), freeze(1), backoff, put(Spec::Bundle(bundle(9))), Command::Batch(vec![freeze(2); 17])] {
         assert!(!may_use(&other), "{other:?}");
     }

@@ -195,7 +195,13 @@ fn make_extreme(spec: &mut Spec, time: i64, number: u64) {
         Spec::Release(release) => release.published_at = Some(Timestamp::from_millis(time)),
         Spec::Device(device) => device.security_epoch = number,
         Spec::Bundle(bundle) => bundle.security_epoch = number,
-        Spec::Product(_) | Spec::Cohort(_) | Spec::Hold(_) | Spec::Override(_) | Spec::Exclusion(_) | Spec::Attestation(_) => {}
+        Spec::Product(_)
+        | Spec::Cohort(_)
+        | Spec::Hold(_)
+        | Spec::Override(_)
+        | Spec::Exclusion(_)
+        | Spec::Attestation(_)
+        | Spec::Failure(_) => {}
     }
 }
 
@@ -206,7 +212,7 @@ fn generated_histories_are_eventful() {
     let mut answers = std::collections::BTreeMap::new();
     let mut states = std::collections::BTreeMap::new();
     let mut kinds = std::collections::BTreeMap::new();
-    for _ in 0..150 {
+    for _ in 0..400 {
         let moves = moves(80).new_tree(&mut runner).unwrap().current();
         let (last, steps) = run(&log(&moves));
         for (_, applied) in &steps {

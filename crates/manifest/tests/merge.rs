@@ -188,7 +188,7 @@ fn only_a_manifest_that_says_so_enables_a_release() {
 #[test]
 fn every_optional_field_of_the_parser_is_tracked() {
     let untracked = ["id", "product", "previous", "next", "adopt", "replace", "recalled", "by"];
-    let required = ["hold", "devices", "selector", "key", "groups", "type"];
+    let required = ["hold", "devices", "selector", "key", "groups", "type", "device", "cause"];
     for field in ObjectKind::ALL.into_iter().flat_map(read::field_names) {
         assert!(Field::parse(field).is_some() || untracked.contains(&field) || required.contains(&field), "{field}");
     }

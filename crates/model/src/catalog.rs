@@ -19,6 +19,7 @@ use crate::cohort::Cohort;
 use crate::device::Device;
 use crate::digest::{Digest, HashTree};
 use crate::exclusion::Exclusion;
+use crate::failure::Failure;
 use crate::hold::Hold;
 use crate::ids::{
     AttestationKind, BundleId, CohortId, DeviceKey, ExclusionId, HoldId, ObjectKind, ObjectRef, OverrideId, Principal, ProductId,
@@ -61,8 +62,6 @@ macro_rules! catalog {
             $($field: $table,)*
             // Keyed by product; `None` for cluster-wide objects.
             trees: OrdMap<Option<ProductId>, HashTree>,
-            // The holds that are no automatic backoffs.
-            other_holds: OrdMap<HoldId, Arc<Stored<Hold>>>,
         }
 
         impl Catalog {
@@ -113,13 +112,6 @@ macro_rules! catalog {
 
             fn store(&mut self, object: Object) -> Option<Object> {
                 let reference = object.reference();
-                if let Object::Hold(stored) = &object {
-                    if stored.body.is_automatic_backoff() {
-                        self.other_holds.remove(&stored.body.id);
-                    } else {
-                        self.other_holds.insert(stored.body.id.clone(), stored.clone());
-                    }
-                }
                 match object {
                     $(Object::$kind(stored) => {
                         let $r = &reference else { unreachable!("an object's reference is of its kind") };
@@ -129,9 +121,6 @@ macro_rules! catalog {
             }
 
             fn take(&mut self, reference: &ObjectRef) -> Option<Object> {
-                if let ObjectRef::Hold(id) = reference {
-                    self.other_holds.remove(id);
-                }
                 match reference {
                     $($r => self.$field.delete(&$key_of).map(Object::$kind),)*
                 }
@@ -156,6 +145,8 @@ catalog! {
     Exclusion exclusions: Unpacked<ExclusionId, Exclusion>, ExclusionId => Exclusion, |ObjectRef::Exclusion(id)| id.clone();
     Attestation attestations: Unpacked<AttestationKey, Attestation>, AttestationKey => Attestation,
         |ObjectRef::Attestation(bundle, kind, by)| (bundle.clone(), kind.clone(), by.clone());
+    Failure failures: Unpacked<(BundleId, DeviceKey), Failure>, (BundleId, DeviceKey) => Failure,
+        |ObjectRef::Failure(bundle, device)| (bundle.clone(), device.clone());
 }
 
 impl Catalog {
@@ -188,9 +179,15 @@ impl Catalog {
         own
     }
 
-    /// All holds except [automatic backoffs](Hold::is_automatic_backoff), of which there may be one per device. It reads none of those.
-    pub fn holds_without_automatic_backoffs(&self) -> impl Iterator<Item = &Hold> {
-        self.other_holds.values().map(|stored| &stored.body)
+    /// The holds of all products, by id.
+    pub fn all_holds(&self) -> impl Iterator<Item = &Hold> {
+        self.holds().values().map(|stored| &stored.body)
+    }
+
+    /// A device's failure with a bundle, in force or not.
+    #[must_use]
+    pub fn failure(&self, bundle: &BundleId, device: &DeviceKey) -> Option<&Failure> {
+        self.failures().get(&(bundle.clone(), device.clone())).map(|stored| &stored.body)
     }
 
     /// Applies a change in logarithmic time. Returns the previous object.

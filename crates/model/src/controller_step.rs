@@ -5,10 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::digest::Digest;
 use crate::evidence::Evidence;
 use crate::held::Held;
-use crate::ids::{BundleId, CohortId, DeviceKey, HoldId, ProductId, ReleaseId};
+use crate::ids::{CohortId, DeviceKey, ReleaseId};
 use crate::time::Timestamp;
 
 /// An automatic step of one rollout. Only the principal `controller` may propose it.
@@ -126,34 +125,4 @@ pub enum Lack {
     Approvals,
     /// No known device is in the stage or cell.
     Devices,
-}
-
-/// The id of the hold that records a device's local rollback or repeated failures with a bundle. It is deterministic, so `clear`
-/// can find the hold and a repeat replaces it.
-#[must_use]
-pub fn memory_id(product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> HoldId {
-    let mut bytes = Vec::new();
-    for text in [product.as_str(), device.as_str(), bundle.as_str()] {
-        bytes.extend((text.len() as u64).to_be_bytes());
-        bytes.extend(text.as_bytes());
-    }
-    HoldId::new(&format!("memory-{}", Digest::of("memory", &bytes))).expect("letters, digits and a dash, 71 of them")
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "tests")]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn memories_of_different_devices_and_bundles_are_apart() {
-        let id = |device: &str, bundle: &str| {
-            let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new(device).unwrap());
-            memory_id(&product, &device, &BundleId::new(bundle).unwrap())
-        };
-        assert_eq!(id("d1", "b1"), id("d1", "b1"));
-        for other in [id("d1", "b2"), id("d2", "b1"), id("d", "1b1"), id("d1b", "1")] {
-            assert_ne!(id("d1", "b1"), other);
-        }
-    }
 }

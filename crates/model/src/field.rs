@@ -2,8 +2,8 @@
 
 use crate::canonical::Canonical;
 use crate::{
-    AttestationSpec, Bundle, Cohort, Device, Exclusion, Feature, HoldSpec, OverrideSpec, Policy, Product, ReleaseSpec, Spec,
-    named_enum,
+    AttestationSpec, Bundle, Cohort, Device, Exclusion, Failure, Feature, HoldSpec, OverrideSpec, Policy, Product, ReleaseSpec,
+    Spec, named_enum,
 };
 
 named_enum! {
@@ -99,6 +99,7 @@ impl Spec {
             (Self::Override(to), Self::Override(from)) => pin(to, from, &is_chosen),
             (Self::Exclusion(to), Self::Exclusion(from)) => exclusion(to, from, &is_chosen),
             (Self::Attestation(to), Self::Attestation(from)) => attestation(to, from, &is_chosen),
+            (Self::Failure(to), Self::Failure(from)) => failure(to, from, &is_chosen),
             _ => {} // Different kinds share no values.
         }
     }
@@ -170,6 +171,7 @@ fields! {
     }
     exclusion: Exclusion { Scope = scope; id, key, groups }
     attestation: AttestationSpec { Evidence = evidence; bundle, kind, by }
+    failure: Failure { Until = until; product, bundle, device, cause }
 }
 
 /// Copies `required_attestations`, where each [`Feature`] follows the field that sets it.

@@ -1,7 +1,6 @@
 //! Holds block updates.
 
 use crate::canonical::{encode_fields, encode_variants};
-use crate::controller_step::memory_id;
 use crate::ids::{BundleId, CohortId, DeviceKey, HoldId, ObjectRef, Principal, ProductId, ReleaseId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -69,7 +68,7 @@ named_enum! {
         OptOut = "opt_out",
         /// The owner must agree first.
         Consent = "consent",
-        /// Failed too often, or rolled back locally.
+        /// Like a [`Failure`](crate::Failure), by an operator's decision.
         Backoff = "backoff",
         /// A maintenance window.
         Window = "window",
@@ -89,15 +88,6 @@ impl Hold {
     #[must_use]
     pub fn is_in_force(&self, now: Timestamp) -> bool {
         self.from <= now && self.until.is_none_or(|until| now < until)
-    }
-
-    /// True if the cluster created it, after one device failed repeatedly or rolled back.
-    #[must_use]
-    pub fn is_automatic_backoff(&self) -> bool {
-        let (HoldKind::Backoff, HoldScope::Device(device), Some(bundle)) = (self.kind, &self.scope, &self.bundle) else {
-            return false;
-        };
-        self.id == memory_id(&self.product, device, bundle)
     }
 
     /// True if it holds back one bundle only.

@@ -116,6 +116,7 @@ named_enum! {
         Override = "override",
         Exclusion = "exclusion",
         Attestation = "attestation",
+        Failure = "failure",
     }
 }
 
@@ -134,6 +135,7 @@ pub enum ObjectRef {
     Override(OverrideId),
     Exclusion(ExclusionId),
     Attestation(BundleId, AttestationKind, Principal),
+    Failure(BundleId, DeviceKey),
 }
 
 impl ObjectRef {
@@ -151,6 +153,7 @@ impl ObjectRef {
             Self::Override(_) => ObjectKind::Override,
             Self::Exclusion(_) => ObjectKind::Exclusion,
             Self::Attestation(..) => ObjectKind::Attestation,
+            Self::Failure(..) => ObjectKind::Failure,
         }
     }
 
@@ -177,10 +180,15 @@ impl ObjectRef {
                 };
                 Self::Attestation(BundleId::new(bundle)?, AttestationKind::new(kind)?, Principal::new(by)?)
             }
+            ObjectKind::Failure => {
+                let (bundle, device) =
+                    id.split_once('/').ok_or_else(|| Invalid::new("id", id, "must be written BUNDLE/DEVICE"))?;
+                Self::Failure(BundleId::new(bundle)?, DeviceKey::new(device)?)
+            }
         })
     }
 
-    /// The id as text: cohorts and devices are `PRODUCT/ID`, attestations `BUNDLE/TYPE/BY`.
+    /// The id as text: cohorts and devices are `PRODUCT/ID`, attestations `BUNDLE/TYPE/BY`, failures `BUNDLE/DEVICE`.
     #[must_use]
     pub fn id(&self) -> String {
         match self {
@@ -193,6 +201,7 @@ impl ObjectRef {
             Self::Override(id) => id.to_string(),
             Self::Exclusion(id) => id.to_string(),
             Self::Attestation(bundle, kind, by) => format!("{bundle}/{kind}/{by}"),
+            Self::Failure(bundle, device) => format!("{bundle}/{device}"),
         }
     }
 }
@@ -206,7 +215,7 @@ impl fmt::Display for ObjectRef {
 encode_variants! {
     ObjectRef {
         1 Product(id), 2 Cohort(product, id), 3 Bundle(id), 4 Release(id), 5 Policy(id), 6 Device(product, id),
-        7 Hold(id), 8 Override(id), 9 Exclusion(id), 10 Attestation(bundle, kind, by),
+        7 Hold(id), 8 Override(id), 9 Exclusion(id), 10 Attestation(bundle, kind, by), 11 Failure(bundle, device),
     }
 }
 

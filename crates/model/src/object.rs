@@ -9,6 +9,7 @@ use crate::cohort::Cohort;
 use crate::created::Created;
 use crate::device::Device;
 use crate::exclusion::Exclusion;
+use crate::failure::Failure;
 use crate::hold::{Hold, HoldSpec};
 use crate::ids::Principal;
 use crate::ids::{ObjectKind, ObjectRef};
@@ -54,6 +55,7 @@ pub enum Object {
     Override(Arc<Stored<Override>>),
     Exclusion(Arc<Stored<Exclusion>>),
     Attestation(Arc<Stored<Attestation>>),
+    Failure(Arc<Stored<Failure>>),
 }
 
 /// The desired state of an object of any kind, as in a manifest.
@@ -70,6 +72,7 @@ pub enum Spec {
     Override(OverrideSpec),
     Exclusion(Exclusion),
     Attestation(AttestationSpec),
+    Failure(Failure),
 }
 
 /// Evaluates an expression for any variant of [`Object`] or [`Spec`]: `each_kind!(Object, object, stored => stored.version)`.
@@ -87,6 +90,7 @@ macro_rules! each_kind {
             $all::Override($one) => $then,
             $all::Exclusion($one) => $then,
             $all::Attestation($one) => $then,
+            $all::Failure($one) => $then,
         }
     };
 }
@@ -114,7 +118,7 @@ macro_rules! stored_as {
     )*};
 }
 
-stored_as! { Product Cohort Bundle Release Policy Device Hold Override Exclusion Attestation }
+stored_as! { Product Cohort Bundle Release Policy Device Hold Override Exclusion Attestation Failure }
 
 impl Object {
     /// The reference to this object.
@@ -161,6 +165,7 @@ impl Object {
             Self::Override(stored) => Spec::Override(stored.body.wanted()),
             Self::Exclusion(stored) => Spec::Exclusion(stored.body.wanted()),
             Self::Attestation(stored) => Spec::Attestation(stored.body.wanted()),
+            Self::Failure(stored) => Spec::Failure(stored.body.wanted()),
         }
     }
 
@@ -190,6 +195,7 @@ impl Spec {
             Self::Override(_) => ObjectKind::Override,
             Self::Exclusion(_) => ObjectKind::Exclusion,
             Self::Attestation(_) => ObjectKind::Attestation,
+            Self::Failure(_) => ObjectKind::Failure,
         }
     }
 
@@ -217,10 +223,10 @@ encode_fields! { Created { config_version, seq } }
 encode_variants! {
     Object {
         1 Product(object), 2 Cohort(object), 3 Bundle(object), 4 Release(object), 5 Policy(object), 6 Device(object),
-        7 Hold(object), 8 Override(object), 9 Exclusion(object), 10 Attestation(object),
+        7 Hold(object), 8 Override(object), 9 Exclusion(object), 10 Attestation(object), 11 Failure(object),
     }
     Spec {
         1 Product(spec), 2 Cohort(spec), 3 Bundle(spec), 4 Release(spec), 5 Policy(spec), 6 Device(spec), 7 Hold(spec),
-        8 Override(spec), 9 Exclusion(spec), 10 Attestation(spec),
+        8 Override(spec), 9 Exclusion(spec), 10 Attestation(spec), 11 Failure(spec),
     }
 }

@@ -18,7 +18,9 @@ pub struct Audience {
 impl Audience {
     /// For the `changes` to `products` that led to the catalog `after`.
     pub fn of(after: &Catalog, changes: &[CatalogChange], products: &BTreeSet<ProductId>) -> Self {
-        let unblocks = changes.iter().any(|it| matches!(it, CatalogChange::Remove(ObjectRef::Hold(_) | ObjectRef::Override(_))));
+        let unblocks = changes
+            .iter()
+            .any(|it| matches!(it, CatalogChange::Remove(ObjectRef::Hold(_) | ObjectRef::Failure(..) | ObjectRef::Override(_))));
         let written: BTreeSet<_> = changes.iter().map(CatalogChange::reference).collect();
         let is_written =
             |id: &ReleaseId| [ObjectRef::Release, ObjectRef::Policy].iter().any(|name| written.contains(&name(id.clone())));

@@ -26,8 +26,7 @@ pub fn of<'c>(catalog: &'c Catalog, release: &'c Release) -> impl Iterator<Item 
     let updaters = catalog.products().get(&release.product).into_iter().flat_map(|product| product.body.updaters());
     updaters.filter(|updater| *updater != Updater::Openfeature).flat_map(move |updater| {
         let (abilities, asks) = (updater.abilities(), matches!(release.install_mode, InstallMode::Ask { .. }));
-        let has_window =
-            || catalog.holds_without_automatic_backoffs().any(|it| it.product == release.product && it.kind == HoldKind::Window);
+        let has_window = || catalog.all_holds().any(|it| it.product == release.product && it.kind == HoldKind::Window);
         let mut files = catalog.bundles().get(&release.bundle).into_iter().flat_map(|bundle| &bundle.body.artifacts);
         let has_deadline = || {
             catalog

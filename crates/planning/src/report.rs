@@ -1,7 +1,7 @@
 //! The fleet report as records, for a CSV file or a table.
 
 use tidegate_model::Timestamp;
-use tidegate_proto::admin::v1::{FleetShare, GetFleetReportRequest, GetFleetReportResponse};
+use tidegate_proto::admin::v1::{FailureCount, FailureMeasure, FleetShare, GetFleetReportRequest, GetFleetReportResponse};
 
 tidegate_model::named_enum! {
     /// One table of the report.
@@ -11,7 +11,7 @@ tidegate_model::named_enum! {
         Shares = "shares",
         /// The devices of each release, whenever their number has changed.
         Adoption = "adoption",
-        /// The reports of each failure code.
+        /// The failed devices and crashes of each release, and the reports of each code.
         Failures = "failures",
     }
 }
@@ -21,6 +21,15 @@ pub fn percent(share: &FleetShare) -> String {
     let tenths = (share.devices * 1_000 + share.group_devices / 2) / share.group_devices.max(1);
     let tenths = if share.devices < share.group_devices { tenths.clamp(1, 999) } else { tenths };
     format!("{}.{}", tenths / 10, tenths % 10)
+}
+
+/// What a row of the failures counts.
+pub fn measure(row: &FailureCount) -> &'static str {
+    match row.measure() {
+        FailureMeasure::FailedDevices => "failed_devices",
+        FailureMeasure::Crashes => "crashes",
+        FailureMeasure::Reports | FailureMeasure::Unspecified => "reports",
+    }
 }
 
 /// The names of the columns, and then the rows.
@@ -43,8 +52,11 @@ pub fn records(request: &GetFleetReportRequest, counted: &GetFleetReportResponse
             (vec!["release", "at", "devices"], rows.collect())
         }
         Part::Failures => {
-            let rows = counted.failures.iter().map(|it| vec![it.release.clone(), it.code.clone(), it.count.to_string()]);
-            (vec!["release", "code", "reports"], rows.collect())
+            let rows = counted
+                .failures
+                .iter()
+                .map(|it| vec![it.release.clone(), measure(it).to_owned(), it.code.clone(), it.count.to_string()]);
+            (vec!["release", "measure", "code", "count"], rows.collect())
         }
     };
     std::iter::once(names.into_iter().map(str::to_owned).collect()).chain(rows).collect()

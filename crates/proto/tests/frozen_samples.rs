@@ -83,11 +83,15 @@ fn check_text<T: std::fmt::Debug>(name: &str, read: &[T]) {
 
 #[test]
 fn objects_of_the_first_format_are_read() {
-    let messages = frozen("objects-v1", || made(objects::object(), |object| wire::Object::from(object).encode_to_vec()));
-    assert_eq!(messages.len(), SAMPLES);
-    let read: Vec<Object> =
-        messages.iter().map(|bytes| Object::try_from(wire::Object::decode(bytes.as_slice()).unwrap()).unwrap()).collect();
-    check_text("objects-v1", &read);
+    let mut read = Vec::new();
+    for (name, strategy) in [("objects-v1", objects::object()), ("failures-v1", objects::stored_failure())] {
+        let messages = frozen(name, || made(strategy, |object| wire::Object::from(object).encode_to_vec()));
+        assert_eq!(messages.len(), SAMPLES);
+        let objects: Vec<Object> =
+            messages.iter().map(|bytes| Object::try_from(wire::Object::decode(bytes.as_slice()).unwrap()).unwrap()).collect();
+        check_text(name, &objects);
+        read.extend(objects);
+    }
     for kind in tidegate_model::ObjectKind::ALL {
         assert!(read.iter().any(|object| object.reference().kind() == kind), "no sample of a {}", kind.as_str());
     }

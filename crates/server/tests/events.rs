@@ -264,7 +264,7 @@ async fn clearing_a_device_removes_its_evidence_and_hold_permanently() {
     clients.record(vec![event(1, InstallEventKind::RolledBackLocally)]).await.unwrap();
     let holds = || {
         let node = cluster.nodes[1].as_ref().unwrap();
-        node.services().replica.snapshots.load().state.catalog().holds().len()
+        node.services().replica.snapshots.load().state.catalog().failures().len()
     };
     until("the memory of the roll-back", || holds() == 1).await;
     let version = || {

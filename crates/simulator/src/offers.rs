@@ -5,7 +5,7 @@
 
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
-    Basis, CellState, DeviceKey, Exposure, Position, Ppm, Release, Rollout, RolloutState, Stage, StageState, Timestamp, memory_id,
+    Basis, CellState, DeviceKey, Exposure, Position, Ppm, Release, Rollout, RolloutState, Stage, StageState, Timestamp,
 };
 
 use crate::cluster::Cluster;
@@ -55,10 +55,9 @@ pub(crate) fn by_group(cluster: &Cluster, groups: &[Group], now: Timestamp) -> V
     groups.iter().map(offer).collect()
 }
 
-/// True if a backoff hold keeps the release from the device.
+/// True if the device's failure keeps the release from it.
 pub(crate) fn is_backed_off(cluster: &Cluster, key: &DeviceKey, now: Timestamp) -> bool {
-    let id = memory_id(&cluster.product, key, &cluster.rollout().release().bundle);
-    cluster.state.catalog().holds().get(&id).is_some_and(|hold| hold.body.is_in_force(now))
+    cluster.state.catalog().failure(&cluster.rollout().release().bundle, key).is_some_and(|failure| failure.is_in_force(now))
 }
 
 /// A stage that has opened, with the exposure that applies now.

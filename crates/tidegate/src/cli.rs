@@ -320,7 +320,7 @@ pub struct Export {
 
 #[derive(Debug, Args)]
 pub struct Get {
-    /// Object kind: product, cohort, bundle, release, policy, device, hold, override, exclusion or attestation
+    /// Object kind: product, cohort, bundle, release, policy, device, hold, override, exclusion, attestation or failure
     pub kind: String,
     /// Object ID; omit it to list all. Cohorts and devices also accept PRODUCT/ID
     pub id: Option<String>,

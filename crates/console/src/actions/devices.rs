@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use tidegate_controller::scans::{failed_releases, operator_holds};
+use tidegate_controller::scans::failed_releases;
 use tidegate_fleet::known_device;
 use tidegate_model::{
     BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, HoldKind, HoldScope, HoldSpec, ObjectKind, ObjectRef,
@@ -51,7 +51,7 @@ pub fn hold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
 
 pub fn unhold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     let devices = selection(dialog, "Lift the holds of")?;
-    let holds = operator_holds(&cx.view.catalog).filter(|hold| {
+    let holds = cx.view.catalog.all_holds().filter(|hold| {
         hold.kind != HoldKind::Window
             && matches!(&hold.scope, HoldScope::Device(key) if devices.contains(&(hold.product.clone(), key.clone())))
     });

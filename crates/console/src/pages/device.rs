@@ -1,7 +1,7 @@
 //! One device: what it would be offered now, why, and what it has reported.
 
 use askama::Template;
-use tidegate_controller::scans::{failed_releases, operator_holds};
+use tidegate_controller::scans::failed_releases;
 use tidegate_eligibility::Reason;
 use tidegate_fleet::census::Condition;
 use tidegate_fleet::{KnownDevice, known_device};
@@ -77,7 +77,8 @@ fn refused(decision: &CheckResponse) -> Option<&TraceStep> {
 }
 
 fn verdict(cx: &Context<'_>, decision: &CheckResponse) -> (Badge, String) {
-    let reason = Reason::parse(&decision.reason);
+    let obstacle = tidegate_planning::obstacle::behind_withdrawal(decision);
+    let reason = obstacle.map(|(_, reason)| reason).or(Reason::parse(&decision.reason));
     let why = reason.map_or(decision.reason.as_str(), |reason| reason.meaning()).replace("held: ", "it is held, ");
     if let Some(target) = decision.target_release.as_ref().or(decision.target_bundle.as_ref()).filter(|_| decision.eligible) {
         return (Badge::new(Tone::Info, "Update offered"), format!("It is offered {target} at its next check: {why}."));
@@ -88,6 +89,7 @@ fn verdict(cx: &Context<'_>, decision: &CheckResponse) -> (Badge, String) {
         (None, None) => return (Badge::new(Tone::Good, "Up to date"), format!("It needs no update: {why}.")),
     };
     let what = refused(decision).filter(|step| step.code == decision.reason).map_or("an update", |step| &step.subject);
+    let what = obstacle.map_or(what, |(release, _)| release);
     (Badge::new(Tone::Warn, "No update"), format!("It is not offered {what}: {why}.{change}"))
 }
 
@@ -154,7 +156,7 @@ fn rules(cx: &Context<'_>, product: &ProductId, key: &DeviceKey, decision: &Chec
             [what, scope, ends, Cell::buttons(cx.may_write().then(|| Button::link("Lift", id, href)))],
         );
     };
-    for hold in operator_holds(&cx.view.catalog).filter(|hold| hold.product == *product) {
+    for hold in cx.view.catalog.all_holds().filter(|hold| hold.product == *product) {
         let is_own = matches!(&hold.scope, HoldScope::Device(held) if held == key);
         if is_own || is_traced("hold", hold.id.as_str()) {
             let what = Cell::text(format!("Hold ({}) by {}", hold.kind.as_str(), hold.author)).note(&hold.reason);

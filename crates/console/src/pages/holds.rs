@@ -1,6 +1,5 @@
 //! The freezes, maintenance windows and other holds that operators have set.
 
-use tidegate_controller::scans::operator_holds;
 use tidegate_model::{Hold, HoldKind, HoldScope};
 use tidegate_planning::holds;
 
@@ -36,7 +35,7 @@ pub fn buttons(cx: &Context<'_>, product: &str) -> Vec<Button> {
 pub fn current<'a>(cx: &Context<'a>, product: &str) -> Vec<&'a Hold> {
     let is_listed =
         |hold: &&Hold| (product.is_empty() || hold.product.as_str() == product) && hold.until.is_none_or(|at| at > cx.view.now);
-    let mut found = Vec::from_iter(operator_holds(&cx.view.catalog).filter(is_listed));
+    let mut found = Vec::from_iter(cx.view.catalog.all_holds().filter(is_listed));
     found.sort_by_key(|hold| (matches!(hold.scope, HoldScope::Device(_)), &hold.product));
     found
 }

@@ -1,7 +1,7 @@
 //! What needs attention, what is rolling out, and what the fleet runs.
 
 use askama::Template;
-use tidegate_controller::scans::{Overview, Trouble, operator_holds};
+use tidegate_controller::scans::{Overview, Trouble};
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{Release, RolloutState};
 use tidegate_planning::diagnosis::{self, Severity};
@@ -133,7 +133,7 @@ async fn expiry_items(cx: &Context<'_>) -> Vec<Item> {
 
 /// Freezes without an end, such as those of a restore.
 fn freeze_items(cx: &Context<'_>) -> Vec<Item> {
-    let items = operator_holds(&cx.view.catalog).filter_map(|hold| {
+    let items = cx.view.catalog.all_holds().filter_map(|hold| {
         let (text, id) = (text::sentence(&diagnosis::of_freeze(hold, cx.view.now)?.found), hold.id.as_str());
         let remove =
             cx.may_write().then(|| Button::link("Lift freeze", id, link("/actions/delete", &[("kind", "hold"), ("id", id)])));

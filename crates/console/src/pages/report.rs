@@ -40,12 +40,13 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     for index in shares.page(cx, counted.shares.len()) {
         shares.row(index, cells(&request, &counted.shares[index]));
     }
-    let mut failures = Table::new("Failures", &["Release", "Code", "Reports"], "No failure was reported with a code.");
+    let mut failures = Table::new("Failures", &["Release", "Measure", "Code", "Count"], "No failure was reported.");
     for (index, failure) in counted.failures.iter().enumerate().take(PAGE_ROWS) {
         let release = Cell::text(&failure.release);
         let release =
             cx.release(&failure.release).into_iter().fold(release, |cell, stored| cell.link(rollout_link(&stored.body.id)));
-        failures.row(index, [release, Cell::text(&failure.code), Cell::number(failure.count)]);
+        let measure = Cell::text(report::measure(failure).replace('_', " "));
+        failures.row(index, [release, measure, Cell::text(&failure.code), Cell::number(failure.count)]);
     }
     failures.mention_rest(counted.failures.len());
     let exports = Part::ALL.map(|part| cx.params.link("/report.csv", &[("part", part.as_str()), ("page", "")]));

@@ -3,7 +3,7 @@
 use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::{Attempt, Outcome};
 use tidegate_fleet::bucket::end_of;
-use tidegate_fleet::limits::SIGHTING_LAG;
+use tidegate_fleet::limits::{SIGHTING_LAG, STRIKES_MAX};
 use tidegate_model::{Span, Timestamp, cadence};
 
 use super::standing::{Proof, Stall, Standing};
@@ -157,10 +157,8 @@ impl Timing {
         if failures().any(|outcome| outcome.ending == Ending::RolledBack) {
             return always(Standing::RolledBack);
         }
-        // Reports with the same timestamp are copies of one.
-        let mut faults = failures().filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at);
-        let fault = faults.next();
-        if faults.any(|at| Some(at) != fault) {
+        let strikes = attempt.strikes();
+        if strikes >= STRIKES_MAX {
             return always(Standing::Failed);
         }
         let is_late = self.learned.and(attempt.began_at).is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
@@ -168,14 +166,14 @@ impl Timing {
         // It has counted as failed until this retry, whose mere start must not let the rollout grow.
         let retries_late = self.learned.and(self.retry).is_some_and(|retry| reported_at > last.ingested.at.plus(retry));
         let retrying = Standing::Retrying { is_late: is_late || retries_late };
-        let timeline = match fault {
-            None if attempt.is_installing() => return self.without_outcome(attempt, Some(reported_at), contact),
-            None => {
+        let timeline = match strikes {
+            0 if attempt.is_installing() => return self.without_outcome(attempt, Some(reported_at), contact),
+            0 => {
                 let stall = Stall::DownloadError;
                 self.unfinished(Standing::Stalled(stall), attempt.began_at.unwrap_or(reported_at), stall)
             }
-            Some(_) if attempt.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, Stall::Other),
-            Some(_) => {
+            _ if attempt.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, Stall::Other),
+            _ => {
                 let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
                 [Some((None, retrying)), failed, None, None, None]
             }

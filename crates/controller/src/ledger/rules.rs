@@ -257,17 +257,19 @@ impl Rules {
         if let Some(timing) = &self.timing {
             return self.standing_entries(timing, row, group, labels, &mut emit);
         }
-        let overdue_at = row.attempt.and_then(|attempt| self.overdue_at(attempt));
+        let attempt = row.attempt.and_then(Attempt::without_failed_downloads);
+        let attempt = attempt.as_deref();
+        let overdue_at = attempt.and_then(|attempt| self.overdue_at(attempt));
         if self.is_member(row) {
             let is_expected = self.admits_at_end(row) && row.attempt.is_none_or(|attempt| attempt.began_in(self.index));
-            let is_untried = is_expected && row.attempt.is_none_or(|attempt| !attempt.attempted(self.index));
-            let is_awaited = is_expected && row.attempt.is_none_or(|attempt| attempt.ending_in(self.index).is_none());
+            let is_untried = is_expected && attempt.is_none_or(|attempt| !attempt.attempted(self.index));
+            let is_awaited = is_expected && attempt.is_none_or(|attempt| attempt.ending_in(self.index).is_none());
             emit(Entry::Member { group, is_untried, is_awaited }, Period::until(overdue_at));
             if let Some(at) = overdue_at {
                 emit(Entry::Member { group, is_untried, is_awaited: false }, Period::from(at));
             }
         }
-        let Some(attempt) = row.attempt else { return };
+        let Some(attempt) = attempt else { return };
         if let Some(stage) = attempt.first_in.filter(|stage| self.tested.contains(stage)) {
             emit(Entry::Earlier { stage, ending: attempt.ending_since(self.baseline()) }, Period::ALWAYS);
         }

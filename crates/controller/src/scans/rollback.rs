@@ -393,8 +393,7 @@ impl Subject {
     fn is_backed_off(&self, device: &DeviceKey, now: Timestamp) -> bool {
         let catalog = self.snapshot.catalog();
         let targets = self.targets.iter().filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
-        let mut holds = targets.filter_map(|it| catalog.holds().get(&tidegate_model::memory_id(&it.product, device, &it.bundle)));
-        holds.any(|hold| hold.body.is_in_force(now))
+        targets.filter_map(|it| catalog.failure(&it.bundle, device)).any(|failure| failure.is_in_force(now))
     }
 
     fn lowers_epoch(&self, bad: &ReleaseId, known: &Known<'_>) -> bool {

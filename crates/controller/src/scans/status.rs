@@ -51,7 +51,7 @@ impl Exceptions {
                 }
             }
         }
-        let holds = operator_holds(catalog).filter(|hold| hold.product == *product && hold.kind != HoldKind::Window);
+        let holds = catalog.all_holds().filter(|hold| hold.product == *product && hold.kind != HoldKind::Window);
         let key = |hold: &Hold| if let HoldScope::Device(key) = &hold.scope { Some(key.clone()) } else { None };
         Self { product: product.clone(), failures, held: holds.filter(|hold| hold.is_in_force(now)).filter_map(key).collect() }
     }
@@ -97,9 +97,4 @@ fn releases_with_failures<'a>(
     };
     let releases = std::iter::successors(fleet_state.failed_attempts.iter().next_back(), before).map(|((release, _), _)| release);
     releases.filter(move |release| catalog.releases().get(*release).is_some_and(|stored| stored.body.product == *product))
-}
-
-/// All holds except the per-device ones that follow failures ([`tidegate_model::memory_id`]), of which there may be a million.
-pub fn operator_holds(catalog: &Catalog) -> impl Iterator<Item = &Hold> {
-    catalog.holds_without_automatic_backoffs()
 }

@@ -42,7 +42,7 @@ struct ProductRestrictions {
 impl Restrictions {
     pub(super) fn of(catalog: &Catalog, fleet_state: Option<&FleetState>, now: Timestamp) -> Self {
         let mut index = Self::default();
-        for hold in catalog.holds_without_automatic_backoffs().filter(|hold| hold.is_in_force(now)) {
+        for hold in catalog.all_holds().filter(|hold| hold.is_in_force(now)) {
             let condition = Condition { until: hold.until, ..cause_of(hold).by(ObjectRef::Hold(hold.id.clone())) };
             let product = index.products.entry(hold.product.clone()).or_default();
             let (cohort, bundle) = scope_of(catalog, hold);
@@ -143,7 +143,7 @@ fn cause_of(hold: &Hold) -> Cause {
         HoldOrigin::MissingFiles => Cause::FilesMissing,
         HoldOrigin::RefusedReports => Cause::ReportsRefused,
         HoldOrigin::Operator if hold.kind == HoldKind::Freeze => Cause::Frozen,
-        HoldOrigin::Operator | HoldOrigin::Isolation | HoldOrigin::DeviceFailure => Cause::OnHold,
+        HoldOrigin::Operator | HoldOrigin::Isolation => Cause::OnHold,
     }
 }
 

@@ -239,7 +239,7 @@ impl Runner {
         let releases = Vec::from_iter(state.catalog().releases().keys().cloned());
         let has_stranded =
             self.controller.counters(state, fleet_state, &releases, now).values().any(|counters| counters.blocked > 0);
-        self.had_blocked |= has_stranded || !state.catalog().holds().is_empty();
+        self.had_blocked |= has_stranded || !state.catalog().holds().is_empty() || !state.catalog().failures().is_empty();
         // Nor does it have the results of queries.
         let has_query = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.prometheus.is_some());
         let has_own_times =

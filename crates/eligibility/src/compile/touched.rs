@@ -15,6 +15,7 @@ pub(super) struct Touched {
     pub(super) releases: BTreeSet<ReleaseId>,
     pub(super) devices: BTreeSet<DeviceKey>,
     pub(super) holds: BTreeSet<HoldId>,
+    pub(super) failures: BTreeSet<(BundleId, DeviceKey)>,
     pub(super) overrides: BTreeSet<OverrideId>,
 }
 
@@ -40,6 +41,7 @@ fn note(touched: &mut Touched, reference: &ObjectRef) {
         ObjectRef::Release(id) | ObjectRef::Policy(id) => drop(touched.releases.insert(id.clone())),
         ObjectRef::Device(_, key) => drop(touched.devices.insert(key.clone())),
         ObjectRef::Hold(id) => drop(touched.holds.insert(id.clone())),
+        ObjectRef::Failure(bundle, key) => drop(touched.failures.insert((bundle.clone(), key.clone()))),
         ObjectRef::Override(id) => drop(touched.overrides.insert(id.clone())),
         // Only the controller reads exclusions; decisions see the cells that it opened.
         _ => {}

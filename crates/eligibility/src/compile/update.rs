@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
-    Attestation, AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, Feature, HoldId, HoldKind, HoldScope, OverrideId,
-    Policy, Principal, Product, ProductId, Release, ReleaseId, Stored, environment, update_slots,
+    Attestation, AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, DeviceKey, Feature, HoldId, HoldKind, HoldScope,
+    OverrideId, Policy, Principal, Product, ProductId, Release, ReleaseId, Stored, environment, update_slots,
 };
 
 use crate::compile::copies::{self, Paused};
@@ -42,6 +42,7 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
         update_parent(view, cohort, environment::parent(catalog, product, cohort), &mut touched.holds);
     }
     update_holds(view, product, &touched.holds, catalog);
+    touched.failures.iter().for_each(|name| update_failure(view, product, name, catalog));
     update_overrides(view, product, &touched.overrides, catalog);
     for key in &touched.devices {
         match catalog.records().get(product, key.as_str()) {
@@ -269,6 +270,16 @@ fn update_holds(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<Hold
         }
     }
     view.holds.change(&gone, &new);
+}
+
+fn update_failure(view: &mut ProductView, product: &ProductId, name: &(BundleId, DeviceKey), catalog: &Catalog) {
+    let (bundle, device) = (name.0.as_str(), name.1.as_str());
+    let mut devices = view.failures.get(bundle).cloned().unwrap_or_default();
+    match catalog.failures().get(name).filter(|stored| stored.body.product == *product) {
+        Some(stored) => devices.insert(device, stored.clone()),
+        None => devices.remove(device),
+    }
+    if devices.is_empty() { view.failures.remove(bundle) } else { view.failures.insert(bundle, devices) }
 }
 
 fn update_overrides(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<OverrideId>, catalog: &Catalog) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
-    BundleId, Cohort, CohortId, DeviceRecord, HoldId, Override, OverrideId, Product, ReleaseId, Scheme, Stored,
+    BundleId, Cohort, CohortId, DeviceRecord, Failure, HoldId, Override, OverrideId, Product, ReleaseId, Scheme, Stored,
 };
 
 use crate::compiled::{BundleView, Graph, HoldIndex, HoldView, ReleaseView, RuleView, VersionNames};
@@ -35,6 +35,8 @@ pub(crate) struct ProductView {
     pub(crate) releases: Table<Arc<ReleaseView>>,
     pub(crate) devices: Table<DeviceRecord>,
     pub(crate) holds: HoldIndex,
+    /// By bundle, and then by device.
+    pub(crate) failures: Table<Table<Arc<Stored<Failure>>>>,
     pub(crate) overrides: ScopeIndex<Stored<Override>>,
     pub(crate) names: Names,
 }

@@ -130,11 +130,9 @@ fn from_version(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Fai
     if is_accepted { Ok(()) } else { Err(Reason::IncompatibleFromVersion.into()) }
 }
 
-/// Check 12: holds that are limited to the candidate's bundle. True if only being critical gets past one.
+/// Check 12: holds that are limited to the candidate's bundle, and the device's failure with it. True if only being critical gets past one.
 pub(super) fn not_held(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
-    let limited = context.view.holds.limited.get_hashed(view.bundle_hash, view.release().bundle.as_str());
-    let Some(index) = limited else { return Ok(false) };
-    let active = context.active(index);
+    let Some(active) = context.on_bundle(view.bundle_hash, view.release().bundle.as_str()) else { return Ok(false) };
     test_holds(context, &active, view)
 }
 

@@ -207,6 +207,17 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         if self.premises.ignores_windows { active.without_windows() } else { active }
     }
 
+    /// What keeps this bundle alone from the device: the holds that are limited to it, and the device's failure with it.
+    #[inline]
+    pub(super) fn on_bundle(&self, hash: KeyHash, id: &str) -> Option<Active> {
+        let held = self.view.holds.limited.get_hashed(hash, id).map(|index| self.active(index));
+        let failure = self.view.failures.get_hashed(hash, id).and_then(|devices| devices.get(self.facts.key?.0));
+        match failure.filter(|stored| stored.body.is_in_force(self.now)) {
+            Some(stored) => Some(Active::of_failure(&stored.body).with(&held.unwrap_or_default())),
+            None => held,
+        }
+    }
+
     pub(super) fn bypasses(&self, view: &ReleaseView) -> Bypasses {
         Bypasses {
             is_critical: self.is_critical(view),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Hold, HoldKind, Timestamp};
+use tidegate_model::{Failure, FailureCause, Hold, HoldKind, Timestamp};
 
 use crate::bypass::Check;
 use crate::compiled::HoldView;
@@ -108,6 +108,17 @@ impl Active {
     pub(super) fn of(index: &ScopeIndex<HoldView>, facts: &Facts<'_>, now: Timestamp) -> Self {
         let mut active = Self::default();
         visit_active(index, facts, now, |view| active.add(Class::of(view.hold()) as usize, view.hold().until.unwrap_or(NEVER)));
+        active
+    }
+
+    /// A failure blocks like a hold of kind `backoff`.
+    pub(super) fn of_failure(failure: &Failure) -> Self {
+        let class = match failure.cause {
+            FailureCause::Failed => Class::Backoff,
+            FailureCause::RolledBack => Class::Memory,
+        };
+        let mut active = Self::default();
+        active.add(class as usize, failure.until.unwrap_or(NEVER));
         active
     }
 

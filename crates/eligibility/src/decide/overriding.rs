@@ -72,8 +72,7 @@ fn verdict<'s>(context: &Context<'s, '_>, unlimited: &Active, chosen: &Override)
     if has_bundle(context, id.as_str()) {
         return Err(Failure::from(Reason::UpToDateOverride).into());
     }
-    let index = context.view.holds.limited.get(id.as_str());
-    let limited = index.map_or(Active::default(), |index| context.active(index));
+    let limited = context.on_bundle(crate::table::KeyHash::of(id.as_str()), id.as_str()).unwrap_or_default();
     if let Some(blocked) = limited.hard() {
         return Err(held(context, blocked, id).into());
     }

@@ -1,6 +1,9 @@
 //! Holds, tried one by one.
 
-use tidegate_model::{BundleId, DeviceFacts, Hold, HoldKind, HoldScope, Release, Stored, Timestamp, environment};
+use tidegate_model::{
+    BundleId, DeviceFacts, Failure, FailureCause, Hold, HoldId, HoldKind, HoldScope, Principal, Release, Stored, Timestamp,
+    environment,
+};
 
 use crate::naive::Denial;
 use crate::naive::device::Device;
@@ -16,6 +19,24 @@ const HORIZON_MINUTES: i64 = 3 * 24 * 60;
 struct BypassGrounds {
     as_critical: bool,
     has_consent: bool,
+}
+
+/// A hold that blocks the same. Its reason is the cause.
+fn as_hold(Failure { product, bundle, device, cause, until }: &Failure) -> Hold {
+    Hold {
+        id: HoldId::new("failure").expect("letters are an id"),
+        product: product.clone(),
+        scope: HoldScope::Device(device.clone()),
+        kind: HoldKind::Backoff,
+        release: None,
+        bundle: Some(bundle.clone()),
+        from: Timestamp::from_millis(i64::MIN),
+        until: *until,
+        window: None,
+        critical_pierces: false,
+        reason: cause.as_str().to_owned(),
+        author: Principal::new("controller").expect("letters are an id"),
+    }
 }
 
 impl Device<'_> {
@@ -42,9 +63,10 @@ impl Device<'_> {
         hold.window.as_ref().and_then(Openings::compile).is_some_and(|openings| openings.is_open(at))
     }
 
-    /// Holds that concern the device, in force or not.
-    fn holds(&self) -> Vec<&Hold> {
-        self.catalog.holds().values().map(|stored| &stored.body).filter(|hold| self.concerned(hold)).collect()
+    /// Holds that concern the device, in force or not, and its failures as holds.
+    fn holds(&self) -> Vec<Hold> {
+        let failures = self.catalog.failures().values().map(|stored| as_hold(&stored.body));
+        self.catalog.all_holds().cloned().chain(failures).filter(|hold| self.concerned(hold)).collect()
     }
 
     /// The first kind of hold that blocks, and when its last hold ends.
@@ -117,7 +139,10 @@ impl Device<'_> {
             HoldKind::Quarantine | HoldKind::Repair | HoldKind::Freeze | HoldKind::Safeguard => false,
             HoldKind::OptOut => is_interactive || (grounds.as_critical && hold.critical_pierces),
             HoldKind::Consent => is_interactive || grounds.has_consent,
-            HoldKind::Backoff => is_interactive && hold.until.is_some(),
+            HoldKind::Backoff => {
+                is_interactive
+                    && FailureCause::parse(&hold.reason).map_or(hold.until.is_some(), |cause| cause == FailureCause::Failed)
+            }
             HoldKind::Window => is_interactive || grounds.as_critical,
         }
     }

@@ -1,10 +1,10 @@
-//! Holds and overrides, as far as they keep devices from a release.
+//! Holds, failures and overrides, as far as they keep devices from a release.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use tidegate_model::{
-    BundleId, Catalog, DeviceFacts, DeviceKey, Hold, HoldKind, HoldScope, Override, OverrideTarget, ProductId, Release,
+    BundleId, Catalog, DeviceFacts, DeviceKey, Failure, Hold, HoldKind, HoldScope, Override, OverrideTarget, ProductId, Release,
     ReleaseId, Selector, Stored, Timestamp,
 };
 
@@ -13,7 +13,7 @@ use crate::decide::is_hold_bypassed;
 use crate::spelling::tidy;
 use crate::window::Openings;
 
-/// A hold or an override. Cloning is cheap.
+/// A hold, a failure or an override. Cloning is cheap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restriction(Source);
 
@@ -21,6 +21,7 @@ pub struct Restriction(Source);
 enum Source {
     /// With the bundle of the release that it is limited to.
     Hold(Arc<Stored<Hold>>, Option<BundleId>),
+    Failure(Arc<Stored<Failure>>),
     Override(Arc<Stored<Override>>),
 }
 
@@ -30,6 +31,12 @@ impl Restriction {
     pub fn of_hold(catalog: &Catalog, hold: &Arc<Stored<Hold>>) -> Self {
         let of_release = || Some(catalog.releases().get(hold.body.release.as_ref()?)?.body.bundle.clone());
         Self(Source::Hold(tidy(hold), of_release()))
+    }
+
+    /// A failure.
+    #[must_use]
+    pub fn of_failure(failure: &Arc<Stored<Failure>>) -> Self {
+        Self(Source::Failure(failure.clone()))
     }
 
     /// An override.
@@ -43,6 +50,7 @@ impl Restriction {
     pub fn product(&self) -> &ProductId {
         match &self.0 {
             Source::Hold(hold, _) => &hold.body.product,
+            Source::Failure(failure) => &failure.body.product,
             Source::Override(pin) => &pin.body.product,
         }
     }
@@ -61,6 +69,7 @@ impl Restriction {
                 let window = hold.body.window.as_ref().filter(|_| hold.body.kind == HoldKind::Window);
                 (hold.body.is_in_force(now), [Some(hold.body.from), hold.body.until], window)
             }
+            Source::Failure(failure) => (failure.body.is_in_force(now), [None, failure.body.until], None),
             Source::Override(pin) => (pin.body.is_in_force(now), [Some(pin.body.starts_at), pin.body.ends_at], None),
         };
         let openings = window.filter(|_| is_in_force).and_then(Openings::compile);
@@ -75,13 +84,17 @@ impl Restriction {
             Source::Hold(hold, _) if let HoldScope::Cohort(held) = &hold.body.scope => {
                 tidegate_model::environment::is_within(catalog, &release.product, &release.cohort, held)
             }
-            Source::Hold(..) | Source::Override(_) => true,
+            Source::Hold(..) | Source::Failure(_) | Source::Override(_) => true,
         };
         *self.product() == release.product && is_in_scope && self.limits(&release.id, &release.bundle)
     }
 
     pub(super) fn limits(&self, release: &ReleaseId, bundle: &BundleId) -> bool {
-        let Source::Hold(hold, own) = &self.0 else { return true };
+        let (hold, own) = match &self.0 {
+            Source::Hold(hold, own) => (hold, own),
+            Source::Failure(failure) => return failure.body.bundle == *bundle,
+            Source::Override(_) => return true,
+        };
         !hold.body.is_limited()
             || own.iter().chain(&hold.body.bundle).any(|own| own == bundle)
             || hold.body.release.as_ref() == Some(release)
@@ -96,6 +109,7 @@ impl Restriction {
                 HoldScope::Device(key) => listing([key.clone()].into()),
                 HoldScope::Cohort(_) | HoldScope::Product => Cow::default(),
             },
+            Source::Failure(failure) => listing([failure.body.device.clone()].into()),
             Source::Override(pin) => match &pin.body.target {
                 OverrideTarget::Selector(selector) => Cow::Borrowed(selector),
                 OverrideTarget::Devices(keys) => listing(keys.clone()),
@@ -109,7 +123,7 @@ impl Restriction {
             Source::Override(pin) if let OverrideTarget::Devices(keys) = &pin.body.target => {
                 facts.key().is_some_and(|key| keys.contains(key))
             }
-            Source::Hold(..) | Source::Override(_) => self.selector().matches(facts),
+            Source::Hold(..) | Source::Failure(_) | Source::Override(_) => self.selector().matches(facts),
         }
     }
 
@@ -120,6 +134,7 @@ impl Restriction {
     pub(super) fn reason(&self) -> Reason {
         match &self.0 {
             Source::Hold(hold, _) => Reason::of_hold(hold.body.kind),
+            Source::Failure(_) => Reason::HoldBackoff,
             Source::Override(_) => Reason::OfferOverride,
         }
     }

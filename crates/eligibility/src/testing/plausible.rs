@@ -297,6 +297,10 @@ fn hold(world: &mut World, dice: &mut Dice) {
         HoldKind::Window,
     ];
     let kind = dice.pick(&kinds);
+    if kind == HoldKind::Backoff {
+        let (cause, until) = (dice.pick(&tidegate_model::FailureCause::ALL), dice.maybe(50, &[after(DAY), before(DAY)]));
+        world.failure(dice.pick(&BUNDLES), dice.pick(&KEYS), cause, until);
+    }
     let release = dice.maybe(30, &["r0", "r2", "r4", "r11", "gone"]).map(release_id);
     let bundle = if release.is_none() || dice.chance(5) { dice.maybe(40, &BUNDLES).map(bundle_id) } else { None };
     let scope = match dice.below(5) {

@@ -126,6 +126,7 @@ proptest! {
             for object in world.catalog.objects() {
                 let ends = match &object {
                     Object::Hold(hold) => hold.body.until,
+                    Object::Failure(failure) => failure.body.until,
                     Object::Override(chosen) => chosen.body.ends_at,
                     _ => None,
                 };

@@ -187,7 +187,7 @@ fn why_not_me_and_when() {
             format!(
                 "candidate r5: NOT_IN_PHASE until {at} (the share, count or list of the stage does not admit the device now)"
             ),
-            "hold h0: HOLD_BACKOFF (held: the update failed too often, or was rolled back locally)".to_owned(),
+            "hold h0: HOLD_BACKOFF (held: the update has failed on this device, or was rolled back locally)".to_owned(),
             "candidate r1: PAUSED (the rollout, or one that it follows, is paused)".to_owned(),
             format!("this can change at {at}"),
         ]

@@ -137,7 +137,7 @@ fn written(clean: &Object, dice: &mut Dice) -> Option<Object> {
                 chosen.target = OverrideTarget::Selector(selector(clean, dice));
             }
         })),
-        Object::Product(_) | Object::Exclusion(_) | Object::Attestation(_) => return None,
+        Object::Product(_) | Object::Exclusion(_) | Object::Attestation(_) | Object::Failure(_) => return None,
     })
 }
 

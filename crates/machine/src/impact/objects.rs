@@ -40,7 +40,7 @@ pub(super) fn reverts(before: Option<&Object>, after: Option<&Object>) -> bool {
 /// Whether the change can cause an offer that was not allowed before. `edit` has the other objects as they will be.
 pub(crate) fn widens(edit: &Edit, name: &ObjectRef, before: Option<&Object>, after: Option<&Object>) -> bool {
     match (name, before, after) {
-        (_, None, Some(Object::Hold(_) | Object::Bundle(_))) => false,
+        (_, None, Some(Object::Hold(_) | Object::Bundle(_) | Object::Failure(_))) => false,
         (_, Some(Object::Hold(old)), Some(Object::Hold(new))) => !covers(&new.body, &old.body, edit.now),
         (_, Some(Object::Bundle(old)), Some(Object::Bundle(new))) => {
             new.body != Bundle { state: BundleState::Recalled, ..old.body.clone() }

@@ -5,7 +5,7 @@ use tidegate_model::{
     DomainOrder, Domains, Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec,
     OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Protocol, Proven, Ramp,
     RampStep, ReleaseId, ReleaseSpec, Salt, Selector, SequentialTest, Signature, Span, Spec, Stage, Timestamp, Trigger,
-    VersionScheme, VersionText, memory_id,
+    VersionScheme, VersionText,
 };
 
 use super::{Args, START};
@@ -162,12 +162,17 @@ fn hold(args: &Args) -> HoldSpec {
     }
 }
 
-/// What the controller writes of a device that rolled a bundle back: `remember d1 b1`.
+/// What controllers below cluster version 9 wrote of a device that rolled a bundle back: `remember d1 b1`.
 fn memory(args: &Args) -> HoldSpec {
     let (product, device, bundle) = (product_id(args), DeviceKey::new(args.word(0)).unwrap(), bundle_id(args.word(1)));
     HoldSpec {
         bundle: Some(bundle.clone()),
-        ..HoldSpec::new(memory_id(&product, &device, &bundle), product, HoldScope::Device(device), HoldKind::Backoff)
+        ..HoldSpec::new(
+            crate::failure_holds::id(&product, &device, &bundle),
+            product,
+            HoldScope::Device(device),
+            HoldKind::Backoff,
+        )
     }
 }
 

@@ -325,7 +325,13 @@ fn spec() -> impl Strategy<Value = Spec> {
             by: None,
             evidence: String::new(),
         })),
+        1 => (0..5u8).prop_map(|number| Spec::Failure(failure(number))),
     ]
+}
+
+pub fn failure(bundle: u8) -> tidegate_model::Failure {
+    let (device, cause) = (tidegate_model::DeviceKey::new("d0").unwrap(), tidegate_model::FailureCause::Failed);
+    tidegate_model::Failure { product: os(), bundle: bundle_id(bundle), device, cause, until: None }
 }
 
 fn release_spec() -> impl Strategy<Value = ReleaseSpec> {

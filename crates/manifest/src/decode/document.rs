@@ -91,7 +91,7 @@ fn kind(context: &mut Context<'_>, node: &Node) -> Option<ObjectKind> {
 fn name(kind: ObjectKind, node: &Node) -> String {
     let id = match kind {
         ObjectKind::Policy => node.get("release"),
-        ObjectKind::Attestation => node.get("bundle"),
+        ObjectKind::Attestation | ObjectKind::Failure => node.get("bundle"),
         _ => node.get("id"), // Every other kind.
     };
     match id.map(|id| &id.data) {

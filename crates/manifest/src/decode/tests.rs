@@ -286,7 +286,7 @@ selector: {tags: {any_off: [x]}}
     check_errors(
         "kind: {a: b}",
         &expect![[
-            r#"f.yaml:1:7: kind: "{...}" is not a known kind; there are product, cohort, bundle, release, policy, device, hold, override, exclusion, attestation"#
+            r#"f.yaml:1:7: kind: "{...}" is not a known kind; there are product, cohort, bundle, release, policy, device, hold, override, exclusion, attestation, failure"#
         ]],
     );
     check_errors("kind: product\nid: os\nid: os2\n", &expect![[r#"f.yaml:3:1: "id" occurs twice in one map"#]]);

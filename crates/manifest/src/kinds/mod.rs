@@ -6,6 +6,7 @@ mod cohort;
 mod device;
 mod exclusion;
 pub mod exposure;
+mod failure;
 mod hold;
 mod overrides;
 mod policy;
@@ -15,7 +16,7 @@ mod requirement;
 mod selector;
 
 use tidegate_model::{
-    AttestationSpec, Bundle, Cohort, Device, Exclusion, HoldSpec, ObjectKind, ObjectSpec, OverrideSpec, Policy, Product,
+    AttestationSpec, Bundle, Cohort, Device, Exclusion, Failure, HoldSpec, ObjectKind, ObjectSpec, OverrideSpec, Policy, Product,
     ReleaseSpec, Spec, each_kind,
 };
 
@@ -44,6 +45,7 @@ pub fn read(kind: ObjectKind, fields: &mut Fields<'_, '_, '_>) -> Option<Spec> {
         ObjectKind::Override => OverrideSpec::read(fields).map(Spec::Override),
         ObjectKind::Exclusion => Exclusion::read(fields).map(Spec::Exclusion),
         ObjectKind::Attestation => AttestationSpec::read(fields).map(Spec::Attestation),
+        ObjectKind::Failure => Failure::read(fields).map(Spec::Failure),
     }
 }
 

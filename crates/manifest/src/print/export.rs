@@ -12,13 +12,14 @@ use crate::{kinds, on_create};
 
 /// Manifests of these objects, ordered for a single apply: by kind, then by creation. Linked releases are adopted with their
 /// edges; an ACTIVE or PAUSED latest release is exported as a draft with the same placement, disabled if it is PAUSED.
+/// Failures are left out: applying them later would undo an operator's `clear`.
 #[must_use]
 pub fn export(objects: &[Object]) -> Vec<Value> {
     let previous = previous(objects);
     let policies =
         objects.iter().filter_map(|object| if let Object::Policy(stored) = object { Some(&stored.body) } else { None });
     let policies: BTreeMap<_, _> = policies.map(|policy| (&policy.release, policy)).collect();
-    let mut sorted: Vec<&Object> = objects.iter().collect();
+    let mut sorted: Vec<&Object> = objects.iter().filter(|object| !matches!(object, Object::Failure(_))).collect();
     sorted.sort_by_key(|object| (object.reference().kind(), object.created()));
     let adopted = |object: &Object| match object {
         Object::Release(stored) => {

@@ -5,6 +5,7 @@ mod bundle;
 mod cohort;
 mod device;
 mod exclusion;
+mod failure;
 mod hold;
 mod overrides;
 mod policy;
@@ -29,7 +30,7 @@ use crate::types::v1 as wire;
 enumeration! {
     ObjectKind {
         Product = Product, Cohort = Cohort, Bundle = Bundle, Release = Release, Policy = Policy, Device = Device, Hold = Hold,
-        Override = Override, Exclusion = Exclusion, Attestation = Attestation,
+        Override = Override, Exclusion = Exclusion, Attestation = Attestation, Failure = Failure,
     } unspecified Err(Problem::Missing);
 }
 
@@ -70,13 +71,13 @@ macro_rules! objects {
 
 objects! {
     Product("product"), Cohort("cohort"), Bundle("bundle"), Release("release"), Policy("policy"), Device("device"),
-    Hold("hold"), Override("override"), Exclusion("exclusion"), Attestation("attestation"),
+    Hold("hold"), Override("override"), Exclusion("exclusion"), Attestation("attestation"), Failure("failure"),
 }
 
 oneof! {
     Spec: wire::document::Spec {
         Product("product"), Cohort("cohort"), Bundle("bundle"), Release("release"), Policy("policy"), Device("device"),
-        Hold("hold"), Override("override"), Exclusion("exclusion"), Attestation("attestation"),
+        Hold("hold"), Override("override"), Exclusion("exclusion"), Attestation("attestation"), Failure("failure"),
     }
     CatalogChange: wire::change::Kind => wire::Change { Put("put"), Remove("remove") }
 }
@@ -104,6 +105,9 @@ impl From<&ObjectRef> for wire::ObjectRef {
                 kind: kind.to_string(),
                 by: by.to_string(),
             }),
+            ObjectRef::Failure(bundle, device) => {
+                RefKind::Failure(wire::FailureId { bundle: bundle.to_string(), device: device.to_string() })
+            }
         };
         Self { kind: Some(kind) }
     }
@@ -132,6 +136,9 @@ impl TryFrom<wire::ObjectRef> for ObjectRef {
                 text("attestation.kind", &kind, AttestationKind::new)?,
                 text("attestation.by", &by, Principal::new)?,
             ),
+            RefKind::Failure(wire::FailureId { bundle, device }) => {
+                Self::Failure(text("failure.bundle", &bundle, BundleId::new)?, text("failure.device", &device, DeviceKey::new)?)
+            }
         })
     }
 }

@@ -9031,11 +9031,13 @@ pub struct FleetShare {
 pub struct FailureCount {
     #[prost(string, tag = "1")]
     pub release: ::prost::alloc::string::String,
+    /// Only for reports.
     #[prost(string, tag = "2")]
     pub code: ::prost::alloc::string::String,
-    /// Number of reports.
     #[prost(uint64, tag = "3")]
     pub count: u64,
+    #[prost(enumeration = "FailureMeasure", tag = "4")]
+    pub measure: i32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CountVersionsRequest {
@@ -9307,6 +9309,41 @@ impl AttributeSource {
             "ATTRIBUTE_SOURCE_RECORD" => Some(Self::Record),
             "ATTRIBUTE_SOURCE_REPORT" => Some(Self::Report),
             "ATTRIBUTE_SOURCE_SERVER" => Some(Self::Server),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FailureMeasure {
+    Unspecified = 0,
+    /// The devices whose last attempt has failed, with or without a code.
+    FailedDevices = 1,
+    /// The reported crashes.
+    Crashes = 2,
+    /// The reports of a failure or a local rollback with one code. A device can send several.
+    Reports = 3,
+}
+impl FailureMeasure {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FAILURE_MEASURE_UNSPECIFIED",
+            Self::FailedDevices => "FAILURE_MEASURE_FAILED_DEVICES",
+            Self::Crashes => "FAILURE_MEASURE_CRASHES",
+            Self::Reports => "FAILURE_MEASURE_REPORTS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FAILURE_MEASURE_UNSPECIFIED" => Some(Self::Unspecified),
+            "FAILURE_MEASURE_FAILED_DEVICES" => Some(Self::FailedDevices),
+            "FAILURE_MEASURE_CRASHES" => Some(Self::Crashes),
+            "FAILURE_MEASURE_REPORTS" => Some(Self::Reports),
             _ => None,
         }
     }

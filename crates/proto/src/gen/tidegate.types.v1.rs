@@ -599,6 +599,21 @@ pub struct AttestationSpec {
     #[prost(string, tag = "4")]
     pub evidence: ::prost::alloc::string::String,
 }
+/// A bundle that a device has failed to install, and is not offered again. The cluster writes these.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Failure {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub device: ::prost::alloc::string::String,
+    #[prost(enumeration = "FailureCause", tag = "4")]
+    pub cause: i32,
+    /// When it is offered again. Left out: when an operator clears the failure.
+    #[prost(int64, optional, tag = "5")]
+    pub until_ms: ::core::option::Option<i64>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum DeviceState {
@@ -701,6 +716,37 @@ impl ExclusionScope {
             "EXCLUSION_SCOPE_UNSPECIFIED" => Some(Self::Unspecified),
             "EXCLUSION_SCOPE_PRODUCT" => Some(Self::Product),
             "EXCLUSION_SCOPE_GLOBAL" => Some(Self::Global),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FailureCause {
+    Unspecified = 0,
+    /// The installation has failed.
+    Failed = 1,
+    /// The device has gone back by itself.
+    RolledBack = 2,
+}
+impl FailureCause {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FAILURE_CAUSE_UNSPECIFIED",
+            Self::Failed => "FAILURE_CAUSE_FAILED",
+            Self::RolledBack => "FAILURE_CAUSE_ROLLED_BACK",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FAILURE_CAUSE_UNSPECIFIED" => Some(Self::Unspecified),
+            "FAILURE_CAUSE_FAILED" => Some(Self::Failed),
+            "FAILURE_CAUSE_ROLLED_BACK" => Some(Self::RolledBack),
             _ => None,
         }
     }
@@ -1439,7 +1485,7 @@ pub struct Object {
     pub version: u64,
     #[prost(message, optional, tag = "2")]
     pub created: ::core::option::Option<Created>,
-    #[prost(oneof = "object::Body", tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
+    #[prost(oneof = "object::Body", tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21")]
     pub body: ::core::option::Option<object::Body>,
 }
 /// Nested message and enum types in `Object`.
@@ -1466,12 +1512,17 @@ pub mod object {
         Exclusion(super::Exclusion),
         #[prost(message, tag = "20")]
         Attestation(super::Attestation),
+        #[prost(message, tag = "21")]
+        Failure(super::Failure),
     }
 }
 /// Names one object.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ObjectRef {
-    #[prost(oneof = "object_ref::Kind", tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
+    #[prost(
+        oneof = "object_ref::Kind",
+        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21"
+    )]
     pub kind: ::core::option::Option<object_ref::Kind>,
 }
 /// Nested message and enum types in `ObjectRef`.
@@ -1499,6 +1550,8 @@ pub mod object_ref {
         Exclusion(::prost::alloc::string::String),
         #[prost(message, tag = "20")]
         Attestation(super::AttestationId),
+        #[prost(message, tag = "21")]
+        Failure(super::FailureId),
     }
 }
 /// An id that is unique within its product.
@@ -1517,6 +1570,13 @@ pub struct AttestationId {
     pub kind: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
     pub by: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailureId {
+    #[prost(string, tag = "1")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub device: ::prost::alloc::string::String,
 }
 /// One change of the catalog.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1549,6 +1609,7 @@ pub enum ObjectKind {
     Override = 8,
     Exclusion = 9,
     Attestation = 10,
+    Failure = 11,
 }
 impl ObjectKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1568,6 +1629,7 @@ impl ObjectKind {
             Self::Override => "OBJECT_KIND_OVERRIDE",
             Self::Exclusion => "OBJECT_KIND_EXCLUSION",
             Self::Attestation => "OBJECT_KIND_ATTESTATION",
+            Self::Failure => "OBJECT_KIND_FAILURE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1584,6 +1646,7 @@ impl ObjectKind {
             "OBJECT_KIND_OVERRIDE" => Some(Self::Override),
             "OBJECT_KIND_EXCLUSION" => Some(Self::Exclusion),
             "OBJECT_KIND_ATTESTATION" => Some(Self::Attestation),
+            "OBJECT_KIND_FAILURE" => Some(Self::Failure),
             _ => None,
         }
     }
@@ -2056,7 +2119,10 @@ pub struct Document {
     /// Compare-and-set: left out is unconditional, 0 is "must not exist".
     #[prost(uint64, optional, tag = "1")]
     pub expected_version: ::core::option::Option<u64>,
-    #[prost(oneof = "document::Spec", tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
+    #[prost(
+        oneof = "document::Spec",
+        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21"
+    )]
     pub spec: ::core::option::Option<document::Spec>,
 }
 /// Nested message and enum types in `Document`.
@@ -2083,6 +2149,8 @@ pub mod document {
         Exclusion(super::Exclusion),
         #[prost(message, tag = "20")]
         Attestation(super::AttestationSpec),
+        #[prost(message, tag = "21")]
+        Failure(super::Failure),
     }
 }
 /// An operator action on a rollout.

@@ -87,6 +87,7 @@ pub fn document() -> BoxedStrategy<Document> {
         override_spec().prop_map(Spec::Override),
         exclusion().prop_map(Spec::Exclusion),
         attestation_spec().prop_map(Spec::Attestation),
+        super::objects::failure().prop_map(Spec::Failure),
     ];
     (spec, maybe(any::<u64>())).prop_map(|(spec, expected_version)| Document { spec, expected_version }).boxed()
 }
@@ -129,6 +130,7 @@ pub fn reference() -> BoxedStrategy<ObjectRef> {
         override_id().prop_map(ObjectRef::Override),
         exclusion_id().prop_map(ObjectRef::Exclusion),
         (bundle_id(), attestation_kind(), principal()).prop_map(|(bundle, kind, by)| ObjectRef::Attestation(bundle, kind, by)),
+        (bundle_id(), device_key()).prop_map(|(bundle, device)| ObjectRef::Failure(bundle, device)),
     ]
     .boxed()
 }

@@ -414,6 +414,17 @@ pub fn attestation() -> BoxedStrategy<Attestation> {
         .boxed()
 }
 
+pub fn failure() -> BoxedStrategy<tidegate_model::Failure> {
+    let cause = prop::sample::select(&tidegate_model::FailureCause::ALL);
+    (product_id(), bundle_id(), device_key(), cause, prop::option::of(timestamp()))
+        .prop_map(|(product, bundle, device, cause, until)| tidegate_model::Failure { product, bundle, device, cause, until })
+        .boxed()
+}
+
+pub fn stored_failure() -> BoxedStrategy<Object> {
+    stored(failure(), Object::Failure)
+}
+
 fn stored<T: std::fmt::Debug + 'static>(body: BoxedStrategy<T>, wrap: fn(Arc<Stored<T>>) -> Object) -> BoxedStrategy<Object> {
     (any::<u64>(), any::<u64>(), any::<u32>(), body)
         .prop_map(move |(version, config_version, seq, body)| {
@@ -434,6 +445,7 @@ pub fn object() -> BoxedStrategy<Object> {
         stored(one_override(), Object::Override),
         stored(exclusion(), Object::Exclusion),
         stored(attestation(), Object::Attestation),
+        stored_failure(),
     ]
     .boxed()
 }

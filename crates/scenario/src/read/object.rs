@@ -47,6 +47,7 @@ pub(crate) fn named(manifest: &Node) -> Option<ObjectName> {
     let id = match kind {
         ObjectKind::Policy => text("release")?,
         ObjectKind::Attestation => format!("{}/{}/{}", text("bundle")?, text("type")?, text("by")?),
+        ObjectKind::Failure => format!("{}/{}", text("bundle")?, text("device")?),
         _ => text("id")?, // Every other kind is named by its id.
     };
     Some(ObjectName { kind, id, product: text("product") })

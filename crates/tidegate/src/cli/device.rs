@@ -55,7 +55,7 @@ pub struct Versions {
     /// Also chart the whole product's releases over the last N days
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=90))]
     pub days: Option<u16>,
-    /// List the whole product's failures by release and code instead
+    /// List each release's failed devices, crashes and failure codes instead
     #[arg(long, conflicts_with_all = ["of", "by", "attributes", "condition", "days"])]
     pub failures: bool,
     /// Print CSV: the counts, or else what --days or --failures adds

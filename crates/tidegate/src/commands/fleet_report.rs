@@ -39,15 +39,16 @@ pub async fn versions(client: &Client, output: Output, arguments: &Versions) -> 
     } else if output != Output::Table {
         print(output, &as_data(&request, &counted), &[]);
     } else if *failures {
-        print_documents(output, counted.failures.iter().map(failure).collect(), &columns("release, code, reports=count"));
+        print_documents(output, counted.failures.iter().map(failure).collect(), &columns("release, measure, code, count"));
     } else {
         chart(&request, &counted).iter().for_each(print_line);
     }
     Ok(())
 }
 
-fn failure(FailureCount { release, code, count }: &FailureCount) -> Value {
-    map([("release", text(release)), ("code", text(code)), ("count", number(*count))])
+fn failure(row: &FailureCount) -> Value {
+    let measure = text(report::measure(row));
+    map([("release", text(&row.release)), ("measure", measure), ("code", text(&row.code)), ("count", number(row.count))])
 }
 
 fn as_data(request: &GetFleetReportRequest, counted: &GetFleetReportResponse) -> Value {
@@ -59,6 +60,7 @@ fn as_data(request: &GetFleetReportRequest, counted: &GetFleetReportResponse) ->
             ("group", map(request.by.iter().map(String::as_str).zip(share.group.iter().map(text)))),
             ("devices", number(share.devices)),
             ("group_devices", number(share.group_devices)),
+            ("percent", Value::Number(percent(share))),
         ])
     };
     let change = |VersionChange { release, at_ms, devices }: &VersionChange| {

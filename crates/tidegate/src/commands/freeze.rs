@@ -31,7 +31,7 @@ pub async fn freeze(client: &Client, output: Output, Freeze { scope, until, reas
         // A repeated command writes nothing.
         let is_same =
             |hold: &Hold| hold.is_in_force(now) && HoldSpec { id: spec.id.clone(), from: None, ..hold.wanted() } == spec;
-        let same = catalog.holds_without_automatic_backoffs().find(|hold| is_same(hold)).map(Hold::wanted);
+        let same = catalog.all_holds().find(|hold| is_same(hold)).map(Hold::wanted);
         let (spec, run, own_id) = same.map_or((spec, Run::Commit, id), |same| (same, Run::Dry, client.request_id()));
         let expected_version = Some(catalog.holds().get(&spec.id).map_or(0, |stored| stored.version));
         match client.apply(&[Document { spec: Spec::Hold(spec), expected_version }], &own_id, run).await {

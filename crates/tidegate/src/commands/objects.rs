@@ -209,6 +209,7 @@ fn columns_of(kind: ObjectKind) -> &'static str {
         ObjectKind::Override => "id, product, bundle, ends=ends_at, rev=status.version",
         ObjectKind::Exclusion => "id, key, groups, rev=status.version",
         ObjectKind::Attestation => "bundle, type, by, evidence",
+        ObjectKind::Failure => "product, bundle, device, cause, until",
         // Cohorts have no further columns.
         _ => "id, product, rev=status.version",
     }

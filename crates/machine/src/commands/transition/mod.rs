@@ -16,9 +16,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_model::{
-    DeviceKey, Invalid, ObjectRef, Release, ReleaseId, RolloutState, Stored, Transition, Verb, limits, memory_id,
-};
+use tidegate_model::{DeviceKey, Invalid, ObjectRef, Release, ReleaseId, RolloutState, Stored, Transition, Verb, limits};
 
 use crate::commands::delete;
 use crate::commands::stage_change;
@@ -136,16 +134,16 @@ fn set_disabled(edit: &mut Edit, request: &TransitionRequest, action: Action, di
     Ok(())
 }
 
-/// Deletes the device's back-off hold for the bundle. Failure counts are outside this state; their owner resets them when it sees
-/// the entry.
+/// Deletes the device's failure with the bundle. Its attempts are outside this state; their owner resets them when it sees the entry.
 fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Result<(), Cause> {
     request.allow(Action::Clear)?;
     let release = request.body();
     edit.cleared.insert(release.product.clone());
-    let memory = ObjectRef::Hold(memory_id(&release.product, device, &release.bundle));
-    if edit.get(&memory).is_some() {
-        edit.remove(&memory);
-    } else {
+    let old = ObjectRef::Hold(crate::failure_holds::id(&release.product, device, &release.bundle));
+    let names = [ObjectRef::Failure(release.bundle.clone(), device.clone()), old];
+    let stored = Vec::from_iter(names.iter().filter(|name| edit.get(name).is_some()));
+    stored.iter().for_each(|name| edit.remove(name));
+    if stored.is_empty() {
         let text = format!("reset any failed attempts of {device}; it had no backoff hold for bundle {}", release.bundle);
         edit.warn(WarningCode::NothingToClear, request.name(), text);
     }

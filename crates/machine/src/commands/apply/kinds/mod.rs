@@ -5,6 +5,7 @@ mod bundle;
 mod cohort;
 mod device;
 mod exclusion;
+mod failure;
 mod findings;
 mod hold;
 mod overrides;

@@ -220,6 +220,7 @@ async fn a_forgotten_device_leaves_every_query() {
 - {kind: device, id: erase-me, product: app, attributes: {owner: ann}}
 - {kind: hold, id: repair, product: app, scope: {device: erase-me}, hold: repair}
 - {kind: override, id: lab, product: app, bundle: b1, devices: [erase-me, lab-1]}
+- {kind: failure, product: app, bundle: b1, device: erase-me, cause: rolled_back}
 ";
     site.cluster.apply(objects).await;
     site.check("app", "erase-me").await;
@@ -238,6 +239,7 @@ async fn a_forgotten_device_leaves_every_query() {
         ("events tail", "other"),
         ("get overrides", "lab-1"),
         ("get holds", "[]"),
+        ("get failures", "[]"),
     ] {
         let shown = site.json(command).await.to_string();
         assert!(shown.contains(kept) && !shown.contains("erase-me"), "{command}: {shown}");

@@ -153,6 +153,7 @@ impl Site {
         Ok(vec![
             ("releases", count(ObjectKind::Release).await? as u64),
             ("holds", count(ObjectKind::Hold).await? as u64),
+            ("failures of devices", count(ObjectKind::Failure).await? as u64),
             ("catalog: bytes sent to a new edge", new.traffic.down),
             ("bytes sent to an edge per release", edge_bytes_per_release),
             ("resident KB of a node", resident.context("all nodes have exited")? / 1_000),

@@ -99,7 +99,7 @@ stop two
 build birch broken
 deploy birch --max-failure-percent 1 --min-sample 1 --bake 10s
 reports "a failure after the reboot is reported" one kiosk-birch failed
-wait_for "the log has arrived" prints 'mender-log.*does not start' tidegate device get one --product kiosk
+wait_for "the log has arrived" prints 'last error.*does not start' tidegate device get one --product kiosk
 pass "with the client's log"
 wait_for "the rollout stops" prints GATE_FAILED tidegate rollout status kiosk-birch
 pass "and stops the rollout"

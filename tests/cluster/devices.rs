@@ -48,6 +48,25 @@ async fn status_and_the_view_follow_what_devices_say() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_failed_device_is_listed_counted_apart_from_downloads_and_cleared_by_its_host_name() {
+    let transcript = r#"
+        $ echo '{"events": [{"event_id": "ID", "product": "app", "device": "KEY", "release": "app-2.0.0", "kind": "KIND", "phase": "PHASE"}]}' > event
+        $ echo 'sed "s/ID/$$/; s/KEY/$1/; s/KIND/$2/; s/PHASE/$3/" event | curl -sf -o /dev/null $NODE/v1/events -d @-' > report
+        $ sh poll d1 0.1.0 '&attr.hostname=till' > /dev/null; tidegate device get till > /dev/null # retry
+        $ sh report d1 rolled_back_locally health; sh report d2 failed download
+        $ tidegate get failures # retry
+        PRODUCT BUNDLE DEVICE CAUSE UNTIL
+        app app-2.0.0 d1 rolled_back -
+        $ tidegate device versions --failures --csv | tr -d '"\r' # retry
+        release,measure,code,count
+        app-2.0.0,failed_devices,,1
+        app-2.0.0,failed_downloads,,1
+        $ tidegate rollout clear app-2.0.0 --device till > /dev/null 2>&1; tidegate get failures -o json
+        []"#;
+    run("", &format!("{}\n{}", SETUP.trim(), transcript.trim())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_view_answers_as_the_protocol_of_the_device_does() {
     let transcript = r#"
         $ tidegate deploy f --product app --version 3.0.0 --protocol ddi --stages all=100 --no-wait --yes && tidegate promote app --full --reason test --yes

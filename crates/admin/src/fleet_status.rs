@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures_util::future::try_join_all;
 use tidegate_events::CountedStatus;
 use tidegate_fleet::breakdown::{Breakdown, Counted, Share};
+use tidegate_fleet::index::min_key;
 use tidegate_fleet::limits::BREAKDOWN_ROWS_MAX;
 use tidegate_fleet::status::{Devices, Finding, FleetStatus, Place};
 use tidegate_fleet::{DeviceFilter, FleetState};
@@ -68,7 +69,8 @@ impl Admin {
         let (breakdown, fleet_state, now) =
             (Breakdown { of: request.of, by: request.by.clone(), filter }, node.events.evidence(), node.replica.now());
         let past = past_versions(&fleet_state, &product.id, request.since_ms.map(Timestamp::from_millis), now);
-        let failures = failures(&fleet_state, published.state.catalog(), &product.id, now);
+        let (catalog, id) = (published.state.catalog().clone(), product.id.clone());
+        let failures = node.query("fleet report", move || failures(&fleet_state, &catalog, &id, now)).await?;
         let mut shares = None;
         if breakdown.is_plain()
             && let CountedStatus::Known(status) = node.events.fleet_status(&product.id).await?
@@ -106,14 +108,17 @@ async fn scan(node: &Backends, report: Arc<(Breakdown, Catalog, Product, Timesta
     Ok(try_join_all(parts).await?.into_iter().collect::<Option<Vec<_>>>().and_then(Counted::sum))
 }
 
-/// For each release: its failed devices, its crashes, and the reports of each code.
+/// For each release: its failed devices and downloads, its crashes, and the reports of each code.
 fn failures(fleet_state: &FleetState, catalog: &Catalog, product: &ProductId, now: Timestamp) -> Vec<admin::FailureCount> {
-    use admin::FailureMeasure::{Crashes, FailedDevices, Reports};
+    use admin::FailureMeasure::{Crashes, FailedDevices, FailedDownloads, Reports};
     let releases = catalog.releases().values().map(|stored| &stored.body).filter(|release| release.product == *product);
     let rows = releases.flat_map(|release| {
         let (failed, crashes) = (fleet_state.total_outcomes(&release.id).failed, fleet_state.crash_stats(release, now).crashes);
+        let attempts = fleet_state.failed_devices(&release.id, min_key()).filter_map(|key| fleet_state.attempt(&release.id, key));
+        let downloads = attempts.filter(|attempt| attempt.has_only_failed_to_download()).count() as u64;
+        let totals = [(FailedDevices, failed.saturating_sub(downloads)), (FailedDownloads, downloads), (Crashes, crashes)];
         let codes = fleet_state.all_codes(&release.id).into_iter().map(|(code, count, _)| (Reports, code, count));
-        let rows = [(FailedDevices, String::new(), failed), (Crashes, String::new(), crashes)].into_iter().chain(codes);
+        let rows = totals.into_iter().map(|(measure, count)| (measure, String::new(), count)).chain(codes);
         rows.map(|(measure, code, count)| admin::FailureCount {
             release: release.id.to_string(),
             measure: measure.into(),

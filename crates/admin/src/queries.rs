@@ -97,16 +97,27 @@ impl Admin {
         let filter =
             admin::EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..Default::default() };
         let (mut newest, mut last_error) = (Vec::new(), None);
-        let errors = [InstallEventKind::Failed, InstallEventKind::RolledBackLocally, InstallEventKind::Crashed];
         read_archive(&stepper, &filter, |events| {
-            let error =
-                events.iter().rfind(|recorded| recorded.event.as_ref().is_some_and(|event| errors.contains(&event.kind())));
-            last_error = error.cloned().or(last_error.take());
+            events.iter().for_each(|recorded| update_last_error(&mut last_error, recorded));
             newest.extend(events);
             newest.drain(..newest.len().saturating_sub(count));
         })
         .await?;
         Ok((newest, last_error))
+    }
+}
+
+/// A Mender client sends its log after the failure, and that arrives as an offer with a message.
+fn update_last_error(last_error: &mut Option<admin::RecordedEvent>, recorded: &admin::RecordedEvent) {
+    let Some(event) = &recorded.event else { return };
+    match (event.kind(), last_error.as_mut().and_then(|last| last.event.as_mut())) {
+        (InstallEventKind::Failed | InstallEventKind::RolledBackLocally | InstallEventKind::Crashed, _) => {
+            *last_error = Some(recorded.clone());
+        }
+        (InstallEventKind::Offered, Some(error)) if error.release == event.release && error.message.is_empty() => {
+            error.message.clone_from(&event.message);
+        }
+        _ => {} // No other event says why an update has failed.
     }
 }
 

@@ -55,8 +55,8 @@ impl DeviceFailures {
             let bundle = &stored.body.bundle;
             let written = catalog.failure(bundle, device).filter(|it| it.cause == FailureCause::Failed);
             let has_succeeded = has_succeeded(fleet_state, &stored.body, device);
-            // The product has got its `retry` since.
-            let is_outdated = |it: &Failure| it.until.is_none() && retry_of(catalog, &it.product).is_some();
+            // The product has got or lost its `retry` since.
+            let is_outdated = |it: &Failure| it.until.is_some() != retry_of(catalog, &it.product).is_some();
             if written.is_some_and(|it| has_succeeded || is_outdated(it)) {
                 overcome.insert((bundle.clone(), device.clone()));
                 return true;
@@ -150,7 +150,7 @@ fn after_rollback(catalog: &Catalog, key: &(ProductId, BundleId, DeviceKey)) -> 
     is_known.then_some(Failure { product, bundle, device, cause: FailureCause::RolledBack, until: None })
 }
 
-/// Without the product's `retry`, [`STRIKES_MAX`] failed installations are final. With it, every `limit` failures start a wait.
+/// Without the product's `retry`, [`STRIKES_MAX`] failed installations are final. With it, every `limit` of them start a wait.
 ///
 /// A device that a failure has left broken does not retry by itself. One is enough then, so that its end tells the device to retry.
 fn after_failures(
@@ -162,13 +162,16 @@ fn after_failures(
     let (product, bundle) = (release.product.clone(), release.bundle.clone());
     let seen = fleet_state.device(&product, device)?;
     let is_broken = attempt.strikes() > 0 && seen.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
+    // hawkBit and Mender devices get no second action, unless they have lost a successful update: they may have been reflashed.
+    let strikes_max = if attempt.lifetime().is_none() && fleet_state.uses_ddi(&product, device) { 1 } else { STRIKES_MAX };
     let until = match retry_of(catalog, &product) {
         Some(retry) => {
             let limit = if is_broken { 1 } else { usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1) };
-            Some(attempt.failures[(attempt.failures.len() / limit * limit).checked_sub(1)?].plus(retry.backoff))
+            let failures = attempt.failed_installations();
+            Some(failures[(failures.len() / limit * limit).checked_sub(1)?].plus(retry.backoff))
         }
         // A device that refuses a downgrade has installed nothing, and waits for a signature.
-        None if is_broken || attempt.strikes() >= STRIKES_MAX && !seen.history.has_refused => None,
+        None if is_broken || attempt.strikes() >= strikes_max && !seen.history.has_refused => None,
         None => return None,
     };
     Some(Failure { product, bundle, device: device.clone(), cause: FailureCause::Failed, until })

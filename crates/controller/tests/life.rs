@@ -274,6 +274,34 @@ fn a_bundle_that_has_failed_twice_is_not_offered_again_until_it_is_cleared_or_ha
 }
 
 #[test]
+fn failed_downloads_never_withhold_a_bundle() {
+    let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
+    for product in [crate::support::product(), retrying(3, 24)] {
+        runner.apply(vec![Spec::Product(product)]);
+        for _ in 0..30 {
+            runner.reports(1, "r1", Failed, "DOWNLOAD_FAILED");
+        }
+        assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
+    }
+    runner.reported(1..2, "r1", Failed).reported(1..2, "r1", Failed);
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
+    assert_eq!(runner.reported(1..2, "r1", Failed).decision("d1", &[]), "HOLD_BACKOFF");
+    runner.apply(vec![Spec::Product(crate::support::product())]);
+    assert!(runner.state.catalog().failures().values().all(|it| it.body.until.is_none()), "a wait ends with `retry`");
+}
+
+#[test]
+fn one_failure_is_final_for_a_hawkbit_device_unless_it_had_succeeded() {
+    let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
+    for device in ["d1", "d2"] {
+        let action = tidegate_fleet::Register { revision: 1, value: b"action"[..].into() };
+        runner.fleet_state.write_register(format!("ddi/os/{device}"), 0, action);
+    }
+    runner.reported(2..3, "r1", Succeeded).at(HOUR).reported(1..4, "r1", Failed);
+    assert_eq!(Vec::from_iter(runner.state.catalog().failures().keys().map(|(_, device)| device.as_str())), ["d1"]);
+}
+
+#[test]
 fn the_holds_of_earlier_cluster_versions_become_failures() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     let (bundle, os) = (runner.release("r1").bundle.clone(), crate::support::os());

@@ -206,6 +206,20 @@ impl Attempt {
         BTreeSet::from_iter(failures.filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at)).len()
     }
 
+    /// Whether its last outcome is a failed download, and no installation has failed before it.
+    pub fn has_only_failed_to_download(&self) -> bool {
+        self.has_failed() && self.strikes() == 0
+    }
+
+    /// The ingestion times of its failures, without those of downloads. If it has any of those, also without the failures that are too old
+    /// to tell.
+    pub fn failed_installations(&self) -> Vec<Timestamp> {
+        if self.outcomes.iter().all(|outcome| !outcome.is_download_error) {
+            return self.failures.clone();
+        }
+        self.outcomes.iter().filter(|it| it.ending.is_failure() && !it.is_download_error).map(|it| it.ingested.at).collect()
+    }
+
     /// Whether it has succeeded after a failure.
     pub fn has_recovered(&self) -> bool {
         !self.failures.is_empty() && self.healthy_since().is_some()

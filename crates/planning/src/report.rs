@@ -27,6 +27,7 @@ pub fn percent(share: &FleetShare) -> String {
 pub fn measure(row: &FailureCount) -> &'static str {
     match row.measure() {
         FailureMeasure::FailedDevices => "failed_devices",
+        FailureMeasure::FailedDownloads => "failed_downloads",
         FailureMeasure::Crashes => "crashes",
         FailureMeasure::Reports | FailureMeasure::Unspecified => "reports",
     }

@@ -9317,12 +9317,14 @@ impl AttributeSource {
 #[repr(i32)]
 pub enum FailureMeasure {
     Unspecified = 0,
-    /// The devices whose last attempt has failed, with or without a code.
+    /// The devices whose last installation has failed, with or without a code.
     FailedDevices = 1,
     /// The reported crashes.
     Crashes = 2,
     /// The reports of a failure or a local rollback with one code. A device can send several.
     Reports = 3,
+    /// The devices whose last attempt has ended with a failed download.
+    FailedDownloads = 4,
 }
 impl FailureMeasure {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -9335,6 +9337,7 @@ impl FailureMeasure {
             Self::FailedDevices => "FAILURE_MEASURE_FAILED_DEVICES",
             Self::Crashes => "FAILURE_MEASURE_CRASHES",
             Self::Reports => "FAILURE_MEASURE_REPORTS",
+            Self::FailedDownloads => "FAILURE_MEASURE_FAILED_DOWNLOADS",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -9344,6 +9347,7 @@ impl FailureMeasure {
             "FAILURE_MEASURE_FAILED_DEVICES" => Some(Self::FailedDevices),
             "FAILURE_MEASURE_CRASHES" => Some(Self::Crashes),
             "FAILURE_MEASURE_REPORTS" => Some(Self::Reports),
+            "FAILURE_MEASURE_FAILED_DOWNLOADS" => Some(Self::FailedDownloads),
             _ => None,
         }
     }

@@ -122,7 +122,7 @@ pub enum Rollout {
     Clear {
         #[command(flatten)]
         on: TransitionArgs,
-        /// Device key
+        /// Device key or host name
         #[arg(long)]
         device: String,
     },

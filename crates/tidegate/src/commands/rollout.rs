@@ -83,10 +83,23 @@ async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome
         Rollout::Discard(on) => (on, Verb::Discard),
         Rollout::Clear { on, device } => {
             let device = DeviceKey::new(device).map_err(Failure::flag("--device"))?;
-            (on, Verb::Clear { device })
+            (on, Verb::Clear { device: device_key(client, &id(&on.release)?, device).await? })
         }
     };
     change(client, output, command, on, verb).await
+}
+
+/// The key of the device that has this key or host name. A device that is no longer known may still have a failure, so its name stays.
+async fn device_key(client: &Client, release: &ReleaseId, name: DeviceKey) -> Outcome<DeviceKey> {
+    let release: Release = lookup::get(client, &ObjectRef::Release(release.clone())).await?;
+    let views = match client.describe_device(name.as_str(), Some(release.product.as_str()), 0).await {
+        Err(error) if error.code() == "NOT_FOUND" => return Ok(name),
+        views => views?,
+    };
+    match Vec::from_iter(views.into_iter().filter_map(|view| Some(view.device?.key))).as_slice() {
+        [key] => DeviceKey::new(key).map_err(Failure::flag("--device")),
+        keys => Err(Failure::usage(format!("--device: {name} is the host name of several devices: {}", keys.join(", ")))),
+    }
 }
 
 /// Executes a transition, after confirmation if it admits all devices at once.

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_fleet::rows::Attempt;
-use tidegate_fleet::tables::{Garbage, IdHash, IndexKey, OpenAttempt, Phase, Register, Seen, SeenFacts, TableId, UnstoredRow};
+use tidegate_fleet::tables::{
+    Detail, Garbage, IdHash, IndexKey, OpenAttempt, Phase, Register, Seen, SeenFacts, TableId, UnstoredRow,
+};
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
@@ -30,6 +32,11 @@ pub(crate) trait Row: Sized + 'static {
     fn decode_key(bytes: &[u8]) -> Option<Self::Key>;
     fn encode(&self) -> Vec<u8>;
     fn decode(bytes: &[u8]) -> Option<Self>;
+
+    /// See [`Detail::Outline`].
+    fn decode_outline(bytes: &[u8]) -> Option<Self> {
+        Self::decode(bytes)
+    }
 }
 
 /// The key of a row, and its value unless it was deleted.
@@ -58,8 +65,12 @@ pub(crate) fn key_of<R: Row>(table: TableId, key: Option<&R::Key>) -> Vec<u8> {
 }
 
 /// The inverse of [`encode`].
-pub(crate) fn decode<R: Row>(key: &[u8], value: Option<&[u8]>) -> Option<(R::Key, Option<R>)> {
-    Some((R::decode_key(&key[PREFIX_BYTES..])?, value.map_or(Some(None), |value| R::decode(value).map(Some))?))
+pub(crate) fn decode<R: Row>(key: &[u8], value: Option<&[u8]>, detail: Detail) -> Option<(R::Key, Option<R>)> {
+    let decode = match detail {
+        Detail::Full => R::decode,
+        Detail::Outline => R::decode_outline,
+    };
+    Some((R::decode_key(&key[PREFIX_BYTES..])?, value.map_or(Some(None), |value| decode(value).map(Some))?))
 }
 
 impl Row for u16 {
@@ -107,6 +118,15 @@ struct StoredDevice {
     history: Option<storage::DeviceHistory>,
     #[prost(message, optional, tag = 10)]
     report: Option<storage::DeviceReport>,
+}
+
+/// The first fields of [`StoredDevice`].
+#[derive(prost::Message)]
+struct StoredOutline {
+    #[prost(int64, tag = 1)]
+    at_ms: i64,
+    #[prost(string, tag = 2)]
+    runs: String,
 }
 
 #[derive(prost::Message)]
@@ -210,6 +230,17 @@ impl Row for Arc<Seen> {
             report: device.report.map(|report| report_in(report).into()),
         }))
     }
+
+    fn decode_outline(bytes: &[u8]) -> Option<Self> {
+        let mut facts = bytes;
+        let outline = StoredOutline::decode_length_delimited(&mut facts).ok()?;
+        // Only its report names software that has no release.
+        let Some(runs) = release_in(&outline.runs).ok()? else { return <Self as Row>::decode(bytes) };
+        Some(Self::new(Seen {
+            runs: Some(runs),
+            ..Seen::new(Timestamp::from_millis(outline.at_ms), SeenFacts::from_bytes(facts))
+        }))
+    }
 }
 
 impl Row for Arc<Attempt> {
@@ -276,5 +307,25 @@ impl Row for () {
 
     fn decode(_: &[u8]) -> Option<Self> {
         Some(())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use tidegate_fleet::Report;
+
+    use super::*;
+
+    #[test]
+    fn an_outline_has_the_time_the_facts_and_the_software() {
+        for runs in [None, Some(ReleaseId::new("r1").unwrap())] {
+            let report = Some(Arc::new(Report { version: "7.7".to_owned(), ..Report::default() }));
+            let facts = SeenFacts::new([("model", "kelp")].into_iter(), ["lab"]);
+            let offered = Some(ReleaseId::new("r2").unwrap());
+            let seen = Arc::new(Seen { runs, report, offered, ..Seen::new(Timestamp::from_secs(5), facts) });
+            let outline = Arc::<Seen>::decode_outline(&Row::encode(&seen)).unwrap();
+            assert_eq!((outline.at, &outline.facts, outline.software()), (seen.at, &seen.facts, seen.software()));
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use tidegate_fleet::tables::{Stored, StoredTables, TableId, overlay};
+use tidegate_fleet::tables::{Detail, Stored, StoredTables, TableId, overlay};
 
 use crate::availability::RunFault;
 use crate::memtable::Memtable;
@@ -48,13 +48,15 @@ impl<R: Row> StoredTables<R::Key, R> for StoredRows {
         })
     }
 
-    fn range(&self, table: TableId, first: Option<&R::Key>) -> Box<dyn Iterator<Item = (R::Key, R)> + '_> {
+    fn range(&self, table: TableId, first: Option<&R::Key>, detail: Detail) -> Box<dyn Iterator<Item = (R::Key, R)> + '_> {
         let (first, end) = (key_of::<R>(table, first), key_of::<R>(TableId(table.0 + 1), None));
         let in_memory = overlay(self.memtable.range(&first), self.sealed.range(&first));
         let in_files = self.files.as_ref().map(|files| files.view.range(first, end.clone())).into_iter().flatten();
-        let in_files = in_files.map(|row| row.map(|[key, value]| row_format::decode::<R>(key.as_ref(), Some(value.as_ref()))));
-        let in_memory =
-            in_memory.take_while(move |(key, _)| *key < &end[..]).map(|(key, value)| Ok(row_format::decode(key, value)));
+        let in_files =
+            in_files.map(move |row| row.map(|[key, value]| row_format::decode::<R>(key.as_ref(), Some(value.as_ref()), detail)));
+        let in_memory = in_memory
+            .take_while(move |(key, _)| *key < &end[..])
+            .map(move |(key, value)| Ok(row_format::decode(key, value, detail)));
         let rows = overlay(in_memory.map_while(|row| self.check(row)), in_files.map_while(|row| self.check(row)));
         Box::new(rows.filter_map(|(key, value)| Some((key, value?))))
     }

@@ -8,6 +8,7 @@ use tidegate_model::{Catalog, CohortId, Product, ReleaseId, Timestamp, version_o
 use crate::census::{Condition, Signs, is_in_service};
 use crate::key_range::KeyRange;
 use crate::known::Loaded;
+use crate::layered::Detail;
 use crate::limits::BREAKDOWN_ROWS_MAX;
 use crate::status::ByRelease;
 use crate::{DeviceFilter, FleetState, Seen, Software};
@@ -71,9 +72,13 @@ impl Breakdown {
     ) -> Option<Counted> {
         let (membership, mut shares, mut key) =
             (Membership::of(catalog, product), BTreeMap::<String, Share>::new(), String::new());
-        let needs_cohort = self.of.iter().chain(&self.by).chain(self.filter.attributes.keys()).any(|name| name == "cohort");
+        let is_named =
+            |wanted: &str| self.of.iter().chain(&self.by).chain(self.filter.attributes.keys()).any(|name| name == wanted);
+        // An outline tells whether a device has departed, but no other condition.
+        let detail = if is_named("condition") || self.filter.condition.is_some() { Detail::Full } else { Detail::Outline };
+        let needs_cohort = is_named("cohort");
         let devices = ranges.flat_map(|KeyRange { first, end }| {
-            let devices = Loaded::search(catalog, fleet_state, &product.id, self.filter.terms(), first);
+            let devices = Loaded::search_in(detail, catalog, fleet_state, &product.id, self.filter.terms(), first);
             devices.take_while(move |device| end.as_ref().is_none_or(|end| device.key < *end))
         });
         for device in devices {

@@ -7,6 +7,7 @@ use tidegate_model::{Catalog, DeviceFacts, DeviceKey, DeviceRecord, ProductId};
 
 use crate::index::Term;
 use crate::join::join;
+use crate::layered::Detail;
 use crate::{FleetState, Seen};
 
 /// A lookup costs about as much as scanning this many rows.
@@ -34,7 +35,19 @@ impl<'a> Loaded<'a> {
         product: &'a ProductId,
         first: Option<DeviceKey>,
     ) -> impl Iterator<Item = Self> {
-        let (records, seen) = (records(catalog, product, first.clone()), fleet_state.devices(product, first));
+        Self::scan_in(Detail::Full, catalog, fleet_state, product, first)
+    }
+
+    fn scan_in(
+        detail: Detail,
+        catalog: &'a Catalog,
+        fleet_state: &'a FleetState,
+        product: &'a ProductId,
+        first: Option<DeviceKey>,
+    ) -> impl Iterator<Item = Self> {
+        let records = records(catalog, product, first.clone());
+        let seen = fleet_state.device_table(product).map(|table| fleet_state.tables.devices.scan(table, first, detail));
+        let seen = seen.into_iter().flatten();
         join(records, seen, |record, (key, _)| record.key().cmp(key.as_str())).filter_map(|(record, seen)| {
             let (key, seen) = seen.unzip();
             Some(Self { key: key.or_else(|| Some(record?.device_key()))?, record, seen })
@@ -49,9 +62,21 @@ impl<'a> Loaded<'a> {
         terms: impl Iterator<Item = Term> + 'a,
         first: Option<DeviceKey>,
     ) -> Box<dyn Iterator<Item = Self> + 'a> {
+        Self::search_in(Detail::Full, catalog, fleet_state, product, terms, first)
+    }
+
+    /// The same in at least this detail.
+    pub(crate) fn search_in(
+        detail: Detail,
+        catalog: &'a Catalog,
+        fleet_state: &'a FleetState,
+        product: &'a ProductId,
+        terms: impl Iterator<Item = Term> + 'a,
+        first: Option<DeviceKey>,
+    ) -> Box<dyn Iterator<Item = Self> + 'a> {
         let indexed =
             fleet_state.devices_with(product, terms, first.clone()).filter(|_| has_few_records(catalog, fleet_state, product));
-        let Some(indexed) = indexed else { return Box::new(Self::scan(catalog, fleet_state, product, first)) };
+        let Some(indexed) = indexed else { return Box::new(Self::scan_in(detail, catalog, fleet_state, product, first)) };
         let keys = join(indexed, records(catalog, product, first).map(DeviceRecord::device_key), DeviceKey::cmp);
         Box::new(
             keys.filter_map(|(indexed, registered)| Some(Self::find(catalog, fleet_state, product, &indexed.or(registered)?))),

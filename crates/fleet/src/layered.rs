@@ -17,13 +17,22 @@ impl TableId {
     pub(crate) const SHARED: Self = Self(0);
 }
 
+/// How much of each row a scan needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// All of it.
+    Full,
+    /// Of a device, only when it was seen, its facts and its software. The rest may be empty, which saves most of the decoding.
+    Outline,
+}
+
 /// An immutable view of stored tables. A read that fails returns no rows, and clears [`Self::is_intact`].
 pub trait StoredTables<K, V>: Send + Sync {
     /// One row.
     fn get(&self, table: TableId, key: &K) -> Option<V>;
 
     /// The rows from `first` on, or all of them, in key order.
-    fn range(&self, table: TableId, first: Option<&K>) -> Box<dyn Iterator<Item = (K, V)> + '_>;
+    fn range(&self, table: TableId, first: Option<&K>, detail: Detail) -> Box<dyn Iterator<Item = (K, V)> + '_>;
 
     /// False once a read has failed.
     fn is_intact(&self) -> bool;
@@ -54,7 +63,12 @@ impl<K: Ord + Hash + Clone + Weight, V: Clone + Weight> Layered<K, V> {
 
     /// The rows from `first` on, or all of them, in key order.
     pub(crate) fn range(&self, table: TableId, first: Option<K>) -> impl Iterator<Item = (K, V)> + '_ {
-        let stored = self.stored.as_ref().map(|stored| stored.range(table, first.as_ref())).into_iter().flatten();
+        self.scan(table, first, Detail::Full)
+    }
+
+    /// The same in at least this detail.
+    pub(crate) fn scan(&self, table: TableId, first: Option<K>, detail: Detail) -> impl Iterator<Item = (K, V)> + '_ {
+        let stored = self.stored.as_ref().map(|stored| stored.range(table, first.as_ref(), detail)).into_iter().flatten();
         let unstored = self.unstored.get(&table).map(|rows| rows.range(first.as_ref())).into_iter().flatten();
         let unstored = unstored.map(|(key, value)| (key.clone(), value.clone()));
         overlay(unstored, stored.map(|(key, value)| (key, Some(value)))).filter_map(|(key, value)| Some((key, value?)))

@@ -14,7 +14,7 @@ pub use crate::facts::SeenFacts;
 pub use crate::ids::IdHash;
 pub use crate::index::IndexKey;
 use crate::layered::Layered;
-pub use crate::layered::{StoredTables, TableId};
+pub use crate::layered::{Detail, StoredTables, TableId};
 pub use crate::register_row::Register;
 pub use crate::seen::{OpenAttempt, Phase, Seen};
 use crate::write_buffer::Weight;

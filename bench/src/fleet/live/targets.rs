@@ -9,6 +9,9 @@ use crate::table;
 const EMPTY_MB_MAX: f64 = 80.0;
 const PEAK_MB_MAX: f64 = 1_000.0;
 const PAUSE_MS_MAX: f64 = 1_000.0;
+const QUERY_MS_MAX: f64 = 100.0;
+/// A report reads every device, so this is for each million.
+const REPORT_MS_MAX: f64 = 2_000.0;
 const RECOVERY_MS_MAX: f64 = 10_000.0;
 /// The limit of a full restart against an empty one, and of memory, recovery and query times against a tenth of the fleet.
 const RATIO_MAX: f64 = 2.0;
@@ -65,6 +68,9 @@ fn absolute(run: &Run) -> impl Iterator<Item = Target> {
     let successes_lost = run.rollouts.iter().map(|rollout| rollout.successes.lost()).sum();
     let delivered = run.phases().filter(|phase| phase.refusal.is_none()).count() as u64;
     let restart = ratio(ms(&run.restart_full.checks), ms(&run.restart_empty.checks));
+    let query =
+        |wanted: &str| run.rollouts.last()?.queries.iter().find(|(name, _)| *name == wanted).and_then(|(_, time)| ms(time));
+    let millions = (run.fleet.devices as f64 / 1e6).max(1.0);
     let figures = [
         ("resident MB, empty", run.empty.iter().filter_map(|node| node.resident_bytes).max().map(megabytes), EMPTY_MB_MAX),
         ("resident MB, peak", peak_mb(run), PEAK_MB_MAX),
@@ -73,6 +79,9 @@ fn absolute(run: &Run) -> impl Iterator<Item = Target> {
         ("acknowledged events lost", count(run.events.lost()), 0.0),
         ("acknowledged successes not counted", count(successes_lost), 0.0),
         ("restart until checks, against an empty fleet", restart, RATIO_MAX),
+        ("ms of status", query("status"), QUERY_MS_MAX),
+        ("ms of device get", query("device get"), QUERY_MS_MAX),
+        ("ms of a report by attribute", query("device versions --by"), REPORT_MS_MAX * millions),
         ("ms from failure report until pause", ms(&run.pause), PAUSE_MS_MAX),
         ("ms from restarting all nodes until pause", ms(&run.pause_after_restart), RECOVERY_MS_MAX),
         ("ms from restarting all nodes until counters", ms(&run.recovery.counters), RECOVERY_MS_MAX),

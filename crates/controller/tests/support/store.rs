@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use tidegate_fleet::FleetState;
 use tidegate_fleet::rows::Attempt;
-use tidegate_fleet::tables::{IdHash, IndexKey, Register, Seen, Stored, StoredTables, TableId, UnstoredRow};
+use tidegate_fleet::tables::{Detail, IdHash, IndexKey, Register, Seen, Stored, StoredTables, TableId, UnstoredRow};
 use tidegate_model::DeviceKey;
 
 #[derive(Clone, Default)]
@@ -68,7 +68,7 @@ macro_rules! stored_tables {
                 self.$field.get(&(table, key.to_owned())).cloned()
             }
 
-            fn range(&self, table: TableId, first: Option<&$key>) -> Box<dyn Iterator<Item = ($key, $value)> + '_> {
+            fn range(&self, table: TableId, first: Option<&$key>, _: Detail) -> Box<dyn Iterator<Item = ($key, $value)> + '_> {
                 let first = first.cloned();
                 let rows = self.$field.iter().filter(move |((of, key), _)| *of == table && Some(key) >= first.as_ref());
                 Box::new(rows.map(|((_, key), value)| (key.to_owned(), value.to_owned())))

@@ -21,6 +21,7 @@ const MANIFEST: &str = "
   default_cohort: stable
   allow_unregistered: true
   protocols: [omaha]
+  retry: {limit: 100, backoff: 1h}
   gateway_token_sha256: a4d26868017c0ccffe2efe50944ef4211834660cca834c6e9f86dec6a88246fa
 - {kind: cohort, id: stable, product: app}
 - {kind: bundle, id: b0, product: app, version: 1.0.0}

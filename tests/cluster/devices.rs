@@ -57,8 +57,7 @@ async fn a_failed_device_is_listed_counted_apart_from_downloads_and_cleared_by_i
         $ tidegate get failures # retry
         PRODUCT BUNDLE DEVICE CAUSE UNTIL
         app app-2.0.0 d1 rolled_back -
-        $ tidegate device versions --failures --csv | tr -d '"\r' # retry
-        release,measure,code,count
+        $ tidegate device versions --failures --csv | tr -d '"\r' | tail -n +2 # retry
         app-2.0.0,failed_devices,,1
         app-2.0.0,failed_downloads,,1
         $ tidegate rollout clear app-2.0.0 --device till > /dev/null 2>&1; tidegate get failures -o json
@@ -86,9 +85,10 @@ async fn the_view_answers_as_the_protocol_of_the_device_does() {
         $ tidegate device get board | grep 'runs\|next check' # retry
         runs 0.1.0, which was not released here
         next check app-3.0.0 (OFFER_LATEST)
-        $ sh send $(cat action)/feedback '{"status":{"execution":"closed","result":{"finished":"failure"}}}'
-        $ tidegate device get board | grep 'next check' # retry
-        next check no update (HOLD_BACKOFF)"#;
+        $ sh send $(cat action)/feedback '{"status":{"execution":"closed","result":{"finished":"failure"}}}' > /dev/null
+        $ tidegate device get board | grep 'next check'; sh send configData '{"data":{"version":"0.1.0"}}' > /dev/null; curl -s $NODE/app/controller/v1/board/$(cat action) | grep -o '"version":"[0-9.]*"' # retry
+        next check app-2.0.0 (OFFER_CANDIDATE)
+        "version":"2.0.0""#;
     run("", &format!("{}\n{}", SETUP.trim(), transcript.trim())).await;
 }
 

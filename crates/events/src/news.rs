@@ -1,6 +1,6 @@
 //! Decides which sightings the evidence needs. Nodes forward only these, and the leader logs only these.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tidegate_fleet::{Event, FleetState, RuleAttributes};
 use tidegate_gateway::refresh_interval;
@@ -15,8 +15,8 @@ pub(crate) struct NewsFilter<'a> {
     catalog: &'a Catalog,
     fleet_state: &'a FleetState,
     at: Timestamp,
-    /// Devices with news earlier in the batch. A return to their stored state is news too.
-    changed: BTreeSet<(ProductId, DeviceKey)>,
+    /// Devices with news earlier in the batch, and the time of their latest check. A return to their stored state is news too.
+    changed: BTreeMap<(ProductId, DeviceKey), Option<Timestamp>>,
     /// Read at the first sighting.
     tracking: Option<BTreeMap<&'a ProductId, Tracking>>,
     /// Of the releases that the batch has named.
@@ -57,7 +57,7 @@ impl<'a> NewsFilter<'a> {
                 .without_other_changes(self.fleet_state, sighting)
         });
         if inferred.is_none()
-            && !self.changed.contains(&device)
+            && !self.changed.contains_key(&device)
             && !tidegate_controller::is_informative(
                 self.fleet_state,
                 self.catalog,
@@ -68,7 +68,13 @@ impl<'a> NewsFilter<'a> {
         {
             return None;
         }
-        self.changed.insert(device);
+        let stored = || Some(self.fleet_state.device(&device.0, &device.1)?.checks?.last_at);
+        let (latest, own) = (self.changed.get(&device).copied().unwrap_or_else(stored), sighting.timing.map(|check| check.at));
+        // An edge can deliver a check after the device has made a later one elsewhere. Then only its offer or its outcome matters.
+        if own.is_some() && own < latest && inferred.is_none() && sighting.offered.is_none() {
+            return None;
+        }
+        self.changed.insert(device, latest.max(own));
         Some(News { inferred })
     }
 
@@ -142,6 +148,16 @@ mod tests {
                 "{changed} {keeps_changing} {hours}"
             );
         }
+    }
+
+    #[test]
+    fn a_check_that_arrives_after_a_later_one_is_news_only_with_an_offer() {
+        let (catalog, mut fleet_state) = (Catalog::default(), FleetState::new());
+        let at = |secs: i64, text| wire::Sighting { checked_at_ms: Some(secs * 1_000), ..sighting(text) };
+        fleet_state.record_sighting(&sightings_in(vec![at(990, "d1 eu")], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
+        let offered = wire::Sighting { offered: "r1".to_owned(), ..at(985, "d1 us") };
+        let batch = vec![at(980, "d1 us"), offered.clone(), at(995, "d1 asia"), at(992, "d1 us")];
+        assert_eq!(NewsFilter::new(&catalog, &fleet_state, SEEN_AT).select(batch), [offered, at(995, "d1 asia")]);
     }
 
     #[test]

@@ -28,6 +28,12 @@ impl Device {
         self.until("it checks", |device| checks(device) > before).await;
     }
 
+    fn has_recorded_daemon(&self) -> bool {
+        let paths = std::fs::read_dir(self.settings.dir.join("run")).unwrap().map(|entry| entry.unwrap().path());
+        let mut records = paths.filter(|path| path.extension().is_some_and(|extension| extension == "json"));
+        records.any(|path| std::fs::read_to_string(path).unwrap().contains(r#""group":null"#))
+    }
+
     /// A script that runs [`Self::payload`] with an empty environment, after `launcher`.
     fn launching(&self, launcher: &str, rest: &str) -> String {
         let inner = self.temp.path().join("inner");
@@ -49,6 +55,8 @@ async fn a_service_outlives_its_agent_and_stops_with_the_next() {
         device.upstream.offers("1", script.as_bytes());
         let mut agent = device.spawn(&RUN);
         device.until("v1 is installed", |device| device.runs().is_some() && !device.log().is_empty()).await;
+        // The agent records a daemon some time after it has detached, and the next one restarts a service without a record.
+        device.until("the service is recorded", |device| launcher == "exec" || device.has_recorded_daemon()).await;
         for ending in [Signal::KILL, Signal::USR2] {
             signal(&agent, ending);
             agent.wait().await.unwrap();

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures_util::future::try_join_all;
 use tidegate_events::CountedStatus;
 use tidegate_fleet::breakdown::{Breakdown, Counted, Share};
-use tidegate_fleet::index::min_key;
 use tidegate_fleet::limits::BREAKDOWN_ROWS_MAX;
 use tidegate_fleet::status::{Devices, Finding, FleetStatus, Place};
 use tidegate_fleet::{DeviceFilter, FleetState};
@@ -69,8 +68,7 @@ impl Admin {
         let (breakdown, fleet_state, now) =
             (Breakdown { of: request.of, by: request.by.clone(), filter }, node.events.evidence(), node.replica.now());
         let past = past_versions(&fleet_state, &product.id, request.since_ms.map(Timestamp::from_millis), now);
-        let (catalog, id) = (published.state.catalog().clone(), product.id.clone());
-        let failures = node.query("fleet report", move || failures(&fleet_state, &catalog, &id, now)).await?;
+        let failures = failures(&fleet_state, published.state.catalog(), &product.id, now);
         let mut shares = None;
         if breakdown.is_plain()
             && let CountedStatus::Known(status) = node.events.fleet_status(&product.id).await?
@@ -114,9 +112,8 @@ fn failures(fleet_state: &FleetState, catalog: &Catalog, product: &ProductId, no
     let releases = catalog.releases().values().map(|stored| &stored.body).filter(|release| release.product == *product);
     let rows = releases.flat_map(|release| {
         let (failed, crashes) = (fleet_state.total_outcomes(&release.id).failed, fleet_state.crash_stats(release, now).crashes);
-        let attempts = fleet_state.failed_devices(&release.id, min_key()).filter_map(|key| fleet_state.attempt(&release.id, key));
-        let downloads = attempts.filter(|attempt| attempt.has_only_failed_to_download()).count() as u64;
-        let totals = [(FailedDevices, failed.saturating_sub(downloads)), (FailedDownloads, downloads), (Crashes, crashes)];
+        let downloads = fleet_state.attempts_at(&release.id).map_or(0, |attempts| attempts.failed_downloads.values().sum());
+        let totals = [(FailedDevices, failed), (FailedDownloads, downloads), (Crashes, crashes)];
         let codes = fleet_state.all_codes(&release.id).into_iter().map(|(code, count, _)| (Reports, code, count));
         let rows = totals.into_iter().map(|(measure, count)| (measure, String::new(), count)).chain(codes);
         rows.map(|(measure, code, count)| admin::FailureCount {

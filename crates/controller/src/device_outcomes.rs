@@ -31,7 +31,7 @@ pub struct OutcomeCounts {
     pub before: Option<ReleaseId>,
     /// Devices that were offered the release, and have not begun.
     pub offered: u64,
-    /// Devices that download it.
+    /// Devices that download it, or have failed to and try again.
     pub downloading: u64,
     /// Devices that install it, or restart into it.
     pub installing: u64,
@@ -137,6 +137,10 @@ impl<'a> Table<'a> {
             };
             self.add((*first_in, String::new(), before.clone()), column, devices);
         }
+        for ((first_in, before), devices) in attempts.into_iter().flat_map(|attempts| &attempts.failed_downloads) {
+            let counts = self.counts.entry((*first_in, String::new(), before.clone())).or_default();
+            (counts.failed, counts.downloading) = (counts.failed.saturating_sub(*devices), counts.downloading + devices);
+        }
         for key in attempts.into_iter().flat_map(|attempts| &attempts.crashing) {
             self.add_device(
                 key,
@@ -226,6 +230,7 @@ impl<'a> Table<'a> {
         let has_gate_failed = || self.catalog.releases().get(self.release).is_some_and(|it| it.body.rollout.gate_failed);
         let is_silent = seen_at.is_some_and(|at| at.plus(silent_after(self.product)) <= self.now);
         match attempt.and_then(|attempt| attempt.outcomes.last()).map(|outcome| outcome.ending) {
+            Some(_) if attempt.is_some_and(Attempt::has_only_failed_to_download) => Column::Open(Phase::Downloading),
             Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => Column::Ended(Ending::Failed),
             // As status counts it.
             Some(Ending::Succeeded) if matches!(standing, Some(Standing::Crashed { .. })) && has_gate_failed() => {

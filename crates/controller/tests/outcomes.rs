@@ -66,3 +66,18 @@ fn the_status_counts_the_devices_of_a_stage_without_a_gate() {
     let progress = runner.explain("r1");
     assert_eq!((progress.known, progress.counts.attempted, progress.counts.failed), (5, 3, 3));
 }
+
+#[test]
+fn a_failed_download_is_no_failure_in_the_table_or_the_totals_also_after_a_restart() {
+    let (mut runner, release) = (Runner::with(canary("r1", Gate { approvals: 1, ..Gate::default() })), release_id("r1"));
+    runner.sees(0..3, &[]).reports(0, "r1", Failed, "E5").reports(1, "r1", Failed, "DOWNLOAD_FAILED");
+    runner.reports(2, "r1", Failed, "DOWNLOAD_FAILED").reported(2..3, "r1", Succeeded);
+    let (mut fleet_state, mut store) = runner.lose_evidence();
+    store.flush(&mut fleet_state);
+    for fleet_state in [store.reopen(&fleet_state), fleet_state] {
+        let table = count_outcomes(runner.state.catalog(), &fleet_state, &release, None, runner.now).unwrap().counts;
+        assert_eq!(Vec::from_iter(table.iter().map(|row| (row.failed, row.downloading, row.succeeded))), [(1, 1, 1)]);
+        let total = fleet_state.total_outcomes(&release);
+        assert_eq!((total.attempted, total.failed, total.succeeded), (2, 1, 1));
+    }
+}

@@ -53,7 +53,8 @@ pack_fields!(ReleaseAttempts {
     durations,
     codes,
     totals,
-    forgotten
+    forgotten;
+    failed_downloads
 });
 pack_fields!(Sum { devices, attempts, bytes, digest });
 pack_fields!(VersionCounts { now, past, swept });
@@ -103,6 +104,11 @@ impl FleetState {
     pub fn reopen(mut counters: &[u8], stored: Arc<impl Stored>) -> Option<Self> {
         let mut fleet_state = Self::unpack(&mut counters).filter(|_| counters.is_empty())?;
         fleet_state.set_stored(stored);
+        for (release, device) in fleet_state.failed_attempts.clone().keys() {
+            if let Some((attempt, attempts)) = fleet_state.attempt(release, device).zip(fleet_state.by_release.get_mut(release)) {
+                attempts.count_failed_download(&attempt, true);
+            }
+        }
         Some(fleet_state)
     }
 }

@@ -381,14 +381,19 @@ impl FleetState {
         self.put_attempt((&about.release, &event.device), old.as_deref(), Some(attempt), Some(seen));
     }
 
-    /// Outcomes by the stage in which each device started; `None` if no stage was open.
+    /// Outcomes by the stage in which each device started; `None` if no stage was open. A device that has only failed to download has not tried.
     #[must_use]
     pub fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
         let mut all = Totals::default();
         for counted in self.by_release.get(release).into_iter().flat_map(|attempts| [&attempts.totals, &attempts.forgotten]) {
             counted.iter().for_each(|(stage, counted)| all.add(stage, counted));
         }
-        all.iter().map(|(stage, counted)| (stage, *counted)).collect()
+        for ((stage, _), devices) in self.by_release.get(release).into_iter().flat_map(|attempts| &attempts.failed_downloads) {
+            let counted = all.0.entry(*stage).or_default();
+            (counted.attempted, counted.failed) =
+                (counted.attempted.saturating_sub(*devices), counted.failed.saturating_sub(*devices));
+        }
+        all.0
     }
 
     /// The outcomes of all stages together.

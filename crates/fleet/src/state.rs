@@ -6,6 +6,7 @@
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp};
 
+use crate::attempt::Attempt;
 use crate::codes::Reports;
 use crate::crashes::CrashComparison;
 use crate::ids::SeenIds;
@@ -40,12 +41,35 @@ pub struct ReleaseAttempts {
     pub(crate) totals: Totals,
     /// Totals of evicted attempts.
     pub forgotten: Totals,
+    /// The attempts that have only failed to download it, by their first stage and previous release. The stored `tally` and `totals`
+    /// count them as failed, so readers take these off. It is not stored.
+    pub failed_downloads: OrdMap<(Option<u32>, Option<ReleaseId>), u64>,
 }
 
 impl ReleaseAttempts {
     pub(crate) fn new(product: ProductId, bundle: BundleId, table: TableId) -> Self {
-        let (rows, tally, crashing, last_report_at, durations, codes, totals, forgotten) = Default::default();
-        Self { product, bundle, table, rows, tally, crashing, last_report_at, durations, codes, totals, forgotten }
+        let (rows, tally, crashing, last_report_at, durations, codes, totals, forgotten, failed_downloads) = Default::default();
+        Self {
+            product,
+            bundle,
+            table,
+            rows,
+            tally,
+            crashing,
+            last_report_at,
+            durations,
+            codes,
+            totals,
+            forgotten,
+            failed_downloads,
+        }
+    }
+
+    /// Adds an attempt to `failed_downloads` or removes it, if it is one.
+    pub(crate) fn count_failed_download(&mut self, attempt: &Attempt, is_present: bool) {
+        if attempt.has_only_failed_to_download() && !attempt.is_crashing() {
+            crate::bucket::count(&mut self.failed_downloads, (attempt.first_in, attempt.before.clone()), is_present);
+        }
     }
 }
 

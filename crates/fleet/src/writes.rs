@@ -82,6 +82,7 @@ impl FleetState {
         attempts.totals.note(old.and_then(Counted::of), new.as_ref().and_then(Counted::of));
         for (attempt, is_present) in [(old, false), (new.as_ref(), true)] {
             attempt.and_then(Attempt::ended_group).into_iter().for_each(|group| attempts.tally.count(group, is_present));
+            attempt.into_iter().for_each(|attempt| attempts.count_failed_download(attempt, is_present));
         }
         match (old.is_some_and(Attempt::is_crashing), new.as_ref().is_some_and(Attempt::is_crashing)) {
             (false, true) => drop(attempts.crashing.insert(key.clone())),

@@ -379,6 +379,8 @@ async fn the_advice_during_a_rollback_resumes_its_target_and_not_the_bad_version
     assert!(!site.run("status", 0).await.0.contains("resume app --version app-beta-2.0.0"));
     assert_has(&site.run("resume app", 2).await.1, &["app-1.0.0 in cohort stable", "app-beta-2.0.0 in cohort beta"]);
     site.run("freeze app --until 1d", 0).await;
+    let paused = site.run("rollout status app-1.0.0", 0).await;
+    assert!(!format!("{paused:?}").contains("Offered only to"), "a paused target is offered to nobody: {paused:?}");
     assert_has(&site.run("resume app --cohort stable", 0).await.1, &["Offered only to the devices that are rolled back to it"]);
 }
 

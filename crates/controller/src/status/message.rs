@@ -170,7 +170,8 @@ impl Status<'_> {
                 && withdrawal::rollback_since(&it.rollout).is_some()
                 && !withdrawal::is_halted(&it.rollout)
         };
-        continuous::successors(self.catalog, self.release).any(goes_here)
+        tidegate_eligibility::targets::can_revert_to(self.catalog, self.release)
+            && continuous::successors(self.catalog, self.release).any(goes_here)
     }
 
     /// The sentence for a rollout whose last stage has passed.

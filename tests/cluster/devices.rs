@@ -60,6 +60,9 @@ async fn a_failed_device_is_listed_counted_apart_from_downloads_and_cleared_by_i
         $ tidegate device versions --failures --csv | tr -d '"\r' | tail -n +2 # retry
         app-2.0.0,failed_devices,,1
         app-2.0.0,failed_downloads,,1
+        $ tidegate rollout clear app-2.0.0 --device nobody
+        error: NOT_FOUND[..]
+        ...
         $ tidegate rollout clear app-2.0.0 --device till > /dev/null 2>&1; tidegate get failures -o json
         []"#;
     run("", &format!("{}\n{}", SETUP.trim(), transcript.trim())).await;

@@ -134,3 +134,11 @@ fn g_75_new_evidence_begins_with_nothing_known() {
     (runner.fleet_state, runner.store) = known;
     assert!(runner.explain("r1").waits.join("").contains("reported before this node stored evidence"));
 }
+
+#[test]
+fn a_failed_download_is_no_new_problem() {
+    let mut runner = Runner::with(canary("r1", watching()));
+    runner.sees(0..4, &[]).reports(0, "r1", Failed, "DOWNLOAD_FAILED").reports(0, "r1", Succeeded, "");
+    assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Active);
+    runner.reports(1, "r1", Failed, "modem").expect("r1", "Paused canary - NEW_PROBLEM");
+}

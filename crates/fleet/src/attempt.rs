@@ -211,6 +211,11 @@ impl Attempt {
         self.has_failed() && self.strikes() == 0
     }
 
+    /// Whether it has failed, and only ever to download. It may have succeeded since.
+    pub fn blames_only_downloads(&self) -> bool {
+        !self.failures.is_empty() && self.failed_installations().is_empty()
+    }
+
     /// The ingestion times of its failures, without those of downloads. If it has any of those, also without the failures that are too old
     /// to tell.
     pub fn failed_installations(&self) -> Vec<Timestamp> {

@@ -179,13 +179,21 @@ impl Machine {
         *run = Run { is_up: false, crashes, due_ms: now + backoff_ms(first, longest, crashes, 0), ..*run };
         let is_streak = crashes >= self.rules.crashes_max;
         let is_fatal = is_streak || exit.status == ExitStatus::NotStarted;
+        // A gate needs more than one report to count the device as failed. A crash after a recovery is news, whatever came before.
+        let is_reported = crashes <= self.rules.crashes_max || self.state.unhealthy.is_none();
         if !is_trial && exit.status != ExitStatus::Unknown {
             self.installed_failed();
         }
         match (is_trial, self.state.fallback.is_some()) {
             (true, _) if is_fatal => self.abort_update(exit.code(), &exit.message(), now),
             (false, true) if is_fatal => self.roll_back(exit.code(), &exit.message(), now),
-            (false, false) => self.exited_after_probation(exit, crashes, is_streak, now),
+            (false, false) => {
+                if is_reported {
+                    self.report_crash(exit, now);
+                    self.record_error(exit.code(), &exit.message(), now);
+                }
+                self.exited_after_probation(exit, is_streak, now);
+            }
             // Gates must not take the device for healthy until it gives up. An unknown status may be a mere power cut.
             (false, true) if exit.status != ExitStatus::Unknown => self.report_crash(exit, now),
             (true, _) | (false, true) => {}
@@ -207,12 +215,7 @@ impl Machine {
     }
 
     /// After probation a payload is restarted indefinitely. If its file is corrupt or missing, it is downloaded again.
-    fn exited_after_probation(&mut self, exit: &Exit, crashes: u32, is_streak: bool, now: i64) {
-        // A gate needs more than one report to count the device as failed.
-        if crashes <= self.rules.crashes_max {
-            self.report_crash(exit, now);
-            self.record_error(exit.code(), &exit.message(), now);
-        }
+    fn exited_after_probation(&mut self, exit: &Exit, is_streak: bool, now: i64) {
         if let Some(software) = self.built_in().filter(|_| is_streak) {
             // Without an agent, nothing supervises the services.
             if self.state.installed.as_ref().is_some_and(|installed| installed.sha256 != software.sha256) {

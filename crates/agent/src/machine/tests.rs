@@ -264,6 +264,8 @@ fn a_healthy_version_is_on_probation() {
     }
     assert_eq!(device.runs(), "r2", "afterwards it is started again for ever");
     assert_eq!(device.events(), ["Crashed r2 CRASHED"; 3], "and only the first crashes are reported");
+    device.passes_probe().ends("r2", &exit(1));
+    assert_eq!(device.events(), ["Crashed r2 CRASHED"], "until it has recovered");
 }
 
 #[test]

@@ -89,11 +89,14 @@ async fn dispatch(client: &Client, output: Output, command: &Rollout) -> Outcome
     change(client, output, command, on, verb).await
 }
 
-/// The key of the device that has this key or host name. A device that is no longer known may still have a failure, so its name stays.
+/// The key of the device that has this key or host name. A device that is no longer known may still have a failure.
 async fn device_key(client: &Client, release: &ReleaseId, name: DeviceKey) -> Outcome<DeviceKey> {
     let release: Release = lookup::get(client, &ObjectRef::Release(release.clone())).await?;
     let views = match client.describe_device(name.as_str(), Some(release.product.as_str()), 0).await {
-        Err(error) if error.code() == "NOT_FOUND" => return Ok(name),
+        Err(error) if error.code() == "NOT_FOUND" => {
+            let failure = client.get(&ObjectRef::Failure(release.bundle, name.clone()), Consistency::Linearizable).await;
+            return Ok(failure.map(|_| name).map_err(|_| error)?);
+        }
         views => views?,
     };
     match Vec::from_iter(views.into_iter().filter_map(|view| Some(view.device?.key))).as_slice() {

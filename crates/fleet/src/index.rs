@@ -8,7 +8,7 @@ use tidegate_model::DeviceKey;
 
 use crate::facts::SeenFacts;
 use crate::layered::{Layered, TableId};
-use crate::limits::{INDEX_COMMON_DEVICES, INDEX_NAMES_MAX, INDEX_VALUES_MAX};
+use crate::limits::{INDEX_COMMON_DEVICES, INDEX_NAMES_MAX, INDEX_RARE_NAME_DEVICES, INDEX_VALUES_MAX};
 use crate::row_hash::hash;
 
 /// The hash of a name and a value, and a device that has them.
@@ -53,6 +53,9 @@ impl Frequencies {
 
     /// Counts a device, and returns whether it must be indexed. A value without a counter always is.
     fn add(&mut self, term: Term) -> bool {
+        if self.0.len() >= INDEX_NAMES_MAX && !self.0.contains_key(&term.name) {
+            self.drop_rarest_names();
+        }
         let has_room = || self.0.get(&term.name).map_or(self.0.len() < INDEX_NAMES_MAX, |values| values.len() < INDEX_VALUES_MAX);
         match self.get(term) {
             Some(INDEX_COMMON_DEVICES) => return false,
@@ -60,6 +63,14 @@ impl Frequencies {
             count => drop(self.0.entry(term.name).or_default().insert(term.value, count.unwrap_or_default() + 1)),
         }
         true
+    }
+
+    /// Makes room, so that the names of a few devices never keep those of a fleet from being counted. Their values stay indexed.
+    fn drop_rarest_names(&mut self) {
+        let devices = |values: &OrdMap<u64, u32>| values.values().take(INDEX_RARE_NAME_DEVICES as usize).sum::<u32>();
+        let Some(fewest) = self.0.values().map(devices).min().filter(|fewest| *fewest < INDEX_RARE_NAME_DEVICES) else { return };
+        self.0 =
+            self.0.iter().filter(|(_, values)| devices(values) > fewest).map(|(name, values)| (*name, values.clone())).collect();
     }
 
     fn remove(&mut self, term: Term) {
@@ -87,7 +98,10 @@ impl Frequencies {
             // A common value has rows from when it was rare.
             index.put(table, (term.value, key.clone()), None);
         }
-        for term in new.iter().filter(|term| !old.contains(term)) {
+        let mut added = Vec::from_iter(new.iter().filter(|term| !old.contains(term)));
+        // A name that two devices share must be counted before the second one's own names make room for themselves.
+        added.sort_by_key(|term| !self.0.contains_key(&term.name));
+        for term in added {
             if self.add(*term) {
                 index.put(table, (term.value, key.clone()), Some(()));
             }

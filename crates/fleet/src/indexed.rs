@@ -6,10 +6,11 @@ use crate::FleetState;
 use crate::index::{Name, Term, min_key};
 
 impl FleetState {
-    /// The attributes that a product's devices report, each with the number of its values.
-    pub fn attribute_names(&self, product: &ProductId) -> impl Iterator<Item = (Name, usize)> {
+    /// The attributes that the product's devices report, each with the number of devices per value. Those stop at a limit.
+    pub fn attribute_names(&self, product: &ProductId) -> impl Iterator<Item = (Name, impl ExactSizeIterator<Item = u64>)> {
         let names = self.products.get(product).into_iter().flat_map(|product| &product.frequencies.0);
-        names.filter(|(name, _)| **name != Term::tag("").name).map(|(name, values)| (Name(*name), values.len()))
+        let attributes = names.filter(|(name, _)| **name != Term::tag("").name);
+        attributes.map(|(name, values)| (Name(*name), values.values().map(|devices| u64::from(*devices))))
     }
 
     /// The devices from `first` on that may have reported the rarest of `terms`, in key order. `None` if all of them are common.

@@ -77,6 +77,8 @@ pub const TALLY_SEEN_BUCKET: Span = Span::from_secs(15 * 60);
 pub const INDEX_COMMON_DEVICES: u32 = 4_096;
 /// Attribute names of a product whose values are counted. Those of others are always indexed.
 pub const INDEX_NAMES_MAX: usize = 64;
+/// A name that fewer devices have gives way to a new one at that limit.
+pub const INDEX_RARE_NAME_DEVICES: u32 = 16;
 /// Values of one attribute that are counted. Others are always indexed.
 pub const INDEX_VALUES_MAX: usize = 1_024;
 /// A device that crashes twice within this time is in a crash loop, until as long after the last crash.

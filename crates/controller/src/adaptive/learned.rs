@@ -135,9 +135,10 @@ fn is_near(a: Option<Span>, b: Option<Span>) -> bool {
     }
 }
 
-/// The reported attributes with the fewest values, if they have several and each is shared by many devices.
+/// The reported attributes that have several values, each shared by many devices. Those that most devices report come first, and
+/// then those with the fewest values.
 fn sliced_attributes(fleet_state: &FleetState, product: &Product) -> [Option<Name>; SLICED_ATTRIBUTES_MAX] {
-    let values_max = usize::try_from(fleet_state.usage(&product.id).devices / SLICE_DEVICES_MIN).unwrap_or(usize::MAX);
+    let most = (fleet_state.usage(&product.id).devices / 2).min(tidegate_fleet::limits::INDEX_COMMON_DEVICES.into());
     let excluded = [
         MODEL_ATTRIBUTE,
         "cohort",
@@ -146,10 +147,13 @@ fn sliced_attributes(fleet_state: &FleetState, product: &Product) -> [Option<Nam
         tidegate_model::update_slots::QUEUED_ATTRIBUTE,
     ]
     .map(Name::of);
-    let is_sliced =
-        |(name, values): &(Name, usize)| (2..=values_max.min(SLICE_VALUES_MAX)).contains(values) && !excluded.contains(name);
-    let mut names: Vec<_> = fleet_state.attribute_names(&product.id).filter(is_sliced).collect();
-    names.sort_unstable_by_key(|(name, values)| (*values, *name));
+    let attributes = fleet_state.attribute_names(&product.id);
+    let attributes =
+        attributes.filter(|(name, values)| (2..=SLICE_VALUES_MAX).contains(&values.len()) && !excluded.contains(name));
+    let attributes = attributes.map(|(name, values)| (name, values.len() as u64, values.sum::<u64>()));
+    let shared = attributes.filter(|(_, values, devices)| *devices >= values * SLICE_DEVICES_MIN);
+    let mut names: Vec<_> = shared.map(|(name, values, devices)| (name, (devices < most, values))).collect();
+    names.sort_unstable_by_key(|(name, rank)| (*rank, *name));
     names.truncate(SLICED_ATTRIBUTES_MAX);
     names.sort_unstable();
     std::array::from_fn(|index| names.get(index).map(|(name, _)| *name))

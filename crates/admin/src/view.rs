@@ -62,7 +62,7 @@ impl Admin {
         let stored = view.catalog.releases().get(release).filter(|_| view.stale_since.is_none());
         let Some(stored) = stored.filter(|stored| has_counters(&RolloutView::of(&view.catalog, stored))) else { return Ok(None) };
         let rollout = &stored.body.rollout;
-        let key = format!("gates {release} {} {:?} {:?}", stored.version, rollout.stage_state, rollout.flag);
+        let key = format!("gates {release} {} {:?} {:?}", stored.version, rollout.stage_state, (&rollout.flag, &rollout.held));
         let (events, release) = (Arc::clone(&node.events), release.clone());
         // Each request holds the leader's controller, so open pages share and pace them like scans.
         let fetch = async move {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{
-    Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
-    StepAction, Stored, Timestamp, Version, continuous, waitlist,
+    Catalog, CellState, CohortId, Command, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction,
+    Stored, Timestamp, Version, continuous, waitlist,
 };
 
 use crate::device_reports::DeviceReports;
@@ -18,6 +18,7 @@ use crate::ledgers::{Coverage, Unread};
 use crate::metrics::MetricVerdict;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
+use crate::status::Cause;
 use crate::{after, domains, held, isolation, judge, late};
 
 /// The rollouts for which nothing was due when they were last judged, each with the next time at which that may change.
@@ -250,8 +251,8 @@ impl<'a> Round<'a> {
     fn mark_held(&self, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<StepAction> {
         let held = held::held(self.reports, view, counted, is_frozen);
         // Other causes are not judged during a freeze, so clearing one would announce progress that was not made.
-        let recorded = view.rollout().held().map(|held| held.cause);
-        let recorded = recorded.filter(|cause| !is_frozen || *cause == HeldCause::ReportsRefused);
+        let recorded = view.rollout().held().map(|held| Cause::of_held(&held));
+        let recorded = recorded.filter(|cause| !is_frozen || *cause == Cause::ReportsRefused);
         let is_recorded = held.as_ref().map(held::Finding::cause) == recorded;
         let can_be_held = match waitlist::of(view.release(), &view.policy) {
             Some(_) => !is_frozen && view.rollout().frozen_since.is_none(),

@@ -5,7 +5,7 @@ use tidegate_fleet::facts::VERSION_ATTRIBUTE;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_machine::rollback;
 use tidegate_model::{
-    Catalog, Held, HeldCause, Lack, Release, RolloutState, StageState, Timestamp, continuous, pacing, waitlist,
+    Catalog, Held, HeldCause, Lack, Release, RolloutState, Signal, StageState, Timestamp, continuous, pacing, waitlist,
 };
 
 use crate::adaptive;
@@ -13,7 +13,6 @@ use crate::adaptive::control::Share;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
-use crate::held_mark::OUTAGE;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, WINDOWED_SLICE};
@@ -21,6 +20,15 @@ use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
+use crate::status::Cause;
+
+const OUTAGE: &str = "possible outage: devices have stopped checking, also those that are not updating";
+
+/// Whether the rollout is held because its devices report nothing or have stopped checking. The release may be the cause.
+#[must_use]
+pub fn is_held_for_silence(release: &Release) -> bool {
+    release.rollout.held().is_some_and(|held| held.is_for_silence())
+}
 
 /// Why a rollout is held.
 pub(crate) struct Finding {
@@ -31,8 +39,8 @@ pub(crate) struct Finding {
 }
 
 impl Finding {
-    pub(crate) fn cause(&self) -> HeldCause {
-        self.held.cause
+    pub(crate) fn cause(&self) -> Cause {
+        Cause::of_held(&self.held)
     }
 
     /// Adds the command that stops a suspect release. This reads all releases.
@@ -65,8 +73,9 @@ pub(crate) fn held(
     }
     if lacks_query(view, counted, now) {
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
-        let message = format!("stage {stage}: {result}{}{release}`", Held::CHECK_QUERY);
-        return Some(Finding { held: Held { cause: HeldCause::NoReports, message }, suspicion: None });
+        let message = format!("stage {stage}: {result}. Check the query with `tidegate get policy {release}`");
+        let held = Held { signal: Signal::Query, ..Held::new(HeldCause::NoReports, message) };
+        return Some(Finding { held, suspicion: None });
     }
     // More samples end that by themselves.
     if counted.stage.metrics == MetricVerdict::InDoubt {
@@ -181,7 +190,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
     let slice = summary.lost_proven.as_ref().map_or_else(|| adaptive::overdue_slice(&summary.population), |it| it.0.clone());
     let outcomes = format!("tidegate {}", outcomes_command(release.as_str(), slice.as_deref()));
-    let slice = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
+    let prefix = slice.as_ref().map(|slice| format!("{slice}: ")).unwrap_or_default();
     let no_metric = summary.unreported_metric.as_ref().filter(|_| counts.awaits_metric() && !are_missing);
     let no_metric = no_metric.map(|name| format!("no updated device reports the metric {name}, which the gate limits"));
     let is_hanging = census.unfinished() > census.not_begun + census.download_errors;
@@ -228,8 +237,9 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         None | Some(_) => String::new(),
     };
     let known = format!("{} known device{}", counts.known, if counts.known == 1 { "" } else { "s" });
-    let message = format!("stage {stage}{place}: {slice}{problem} ({known}; {numbers}). Investigate with `{command}`{skip}");
-    Finding { held: Held { cause, message }, suspicion }
+    let message = format!("stage {stage}{place}: {prefix}{problem} ({known}; {numbers}). Investigate with `{command}`{skip}");
+    let signal = if cause == HeldCause::NoReports && lost_proven.is_some() { Signal::ProvenContact } else { Signal::Outcomes };
+    Finding { held: Held { cause, signal, slice, message }, suspicion }
 }
 
 /// The arguments that show a release's outcomes, with the slice in rows of its own.
@@ -247,17 +257,6 @@ pub(crate) fn outcomes_command(release: &str, slice: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_slice_of_a_hold_may_have_any_value() {
-        for slice in [None, Some("site south"), Some("site a: b (2 known devices; c)")] {
-            for problem in [OUTAGE, adaptive::NONE_FINISHED] {
-                let prefix = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
-                let message = format!("stage all: {prefix}{problem} (9 known devices; 1 failed (1 rolled back)). Investigate");
-                assert_eq!(crate::held_mark::slice_of(&Held { cause: HeldCause::NoReports, message }), slice);
-            }
-        }
-    }
 
     #[test]
     fn only_a_plain_attribute_becomes_an_argument() {

@@ -89,7 +89,7 @@ pub(crate) fn hold_id(release: &ReleaseId) -> HoldId {
 /// Why the rollout admits no devices, while it has its hold.
 pub(crate) fn held(catalog: &Catalog, release: &ReleaseId) -> Option<Held> {
     let hold = catalog.holds().get(&hold_id(release)).filter(|hold| hold.body.until.is_none())?;
-    Some(Held { cause: HeldCause::ReportsRefused, message: hold.body.reason.clone() })
+    Some(Held::new(HeldCause::ReportsRefused, &hold.body.reason))
 }
 
 /// How long a device may stay silent under a gate's `deadline`; `None` while its reports may be refused. Once they were refused in a

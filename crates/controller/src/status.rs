@@ -286,7 +286,7 @@ impl Status<'_> {
 
     /// The slice that holds the rollout, if one does.
     fn held_slice(&self) -> Option<&str> {
-        crate::held_mark::slice_of(self.held.as_ref()?)
+        self.held.as_ref()?.slice.as_deref()
     }
 
     /// The condition that decides the state.

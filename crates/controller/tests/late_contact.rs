@@ -38,7 +38,7 @@ fn a_held_waitlist_continues_when_its_devices_return() {
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));
     assert_eq!(fleet.play(24, |_| SUCCEEDS).offered.len(), 200);
-    assert_eq!(fleet.runner.release("r1").rollout.flag, None);
+    assert_eq!(fleet.runner.release("r1").rollout.held, None);
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn one_hanging_canary_does_not_keep_a_good_release_from_the_others() {
 fn a_hold_says_that_devices_have_failed() {
     const FAILS: Script = &[(0, Act::Report(Installing)), (STEP, Act::Report(RolledBackLocally))];
     let mut fleet = Fleet::continuous(100);
-    let Held { cause, message } = hold(fleet.play(48, |turn| [FAILS, HANGS, HANGS, IS_PROMPT, IS_PROMPT][turn % 5]));
+    let Held { cause, message, .. } = hold(fleet.play(48, |turn| [FAILS, HANGS, HANGS, IS_PROMPT, IS_PROMPT][turn % 5]));
     assert!(cause == HeldCause::TooFewSuccesses && message.contains("devices have failed"), "{cause:?}: {message}");
 }
 

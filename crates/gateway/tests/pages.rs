@@ -121,7 +121,7 @@ async fn the_status_keeps_held_and_failed_rollouts_beyond_its_limit() {
     let fake = Fake::new();
     let specs: Vec<_> = (0..250).map(|number| plain(format!("p{number:03}").leak(), [Completed, Active])).collect();
     let snapshot = snapshot_with(&specs, 9, |release| match release.id.as_str() {
-        "p000-r1" => release.rollout.flag = Some("NO_OFFERS: 0 of 3".to_owned()),
+        "p000-r1" => release.rollout.held = Some(tidegate_model::Held::new(tidegate_model::HeldCause::NoOffers, "0 of 3")),
         "p001-r1" => {
             release.rollout = Rollout { state: Paused, gate_failed: true, paused_at: Some(NOW), ..release.rollout.clone() };
         }

@@ -194,6 +194,7 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
 fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
     review::lapse_with_objects(&mut edit);
     drop_rosters(&mut edit, state.settings.cluster_version);
+    crate::legacy_held::convert(&mut edit, state.settings.cluster_version);
     edit.commit(state)
 }
 

@@ -23,6 +23,7 @@ mod graph;
 mod impact;
 mod index;
 pub mod known_failure;
+mod legacy_held;
 mod legacy_permissions;
 pub mod lifecycle;
 pub mod limits;

@@ -27,10 +27,14 @@ impl Cluster {
     }
 
     fn entry(&mut self, command: Command) -> Applied {
+        self.entry_of("ops", command)
+    }
+
+    fn entry_of(&mut self, principal: &str, command: Command) -> Applied {
         let index = self.state.applied_index() + 1;
         let entry = Entry {
             proposed_at: Timestamp::from_secs(START),
-            principal: Principal::new("ops").unwrap(),
+            principal: Principal::new(principal).unwrap(),
             auth_epoch: 0,
             request_id: RequestId::new(&format!("q{index}")).unwrap(),
             seed: Seed([0; 32]),
@@ -156,4 +160,33 @@ fn a_new_product_is_private_and_an_existing_one_keeps_its_access() {
     ] {
         assert_eq!(access_after(&mut cluster, id, wanted), expected, "{id} {wanted:?}");
     }
+}
+
+#[test]
+fn the_raise_to_version_9_gives_a_hold_its_own_field() {
+    use tidegate_model::{
+        Cohort, CohortId, ControllerStep, Held, HeldCause, ReleaseId, ReleaseSpec, Signal, StepAction, Transition, Verb,
+    };
+    let mut cluster = Cluster::of_version(8);
+    let (os, stable, r1) = (ProductId::new("os").unwrap(), CohortId::new("stable").unwrap(), ReleaseId::new("r1").unwrap());
+    let bundle = Bundle::new(BundleId::new("b1").unwrap(), os.clone());
+    let release = ReleaseSpec::new(r1.clone(), os.clone(), stable.clone(), bundle.id.clone());
+    let objects = [Spec::Cohort(Cohort::new(stable, os)), Spec::Bundle(bundle), Spec::Release(Box::new(release))];
+    cluster.apply([product("os", VersionScheme::SemVer, None)].into_iter().chain(objects).collect()).result.unwrap();
+    cluster
+        .entry(Command::Transition(Transition::new(r1.clone(), Verb::Publish { supersede: false, insert_unphased: false })))
+        .result
+        .unwrap();
+    let stored = |cluster: &Cluster| cluster.state.catalog().releases()[&r1].clone();
+
+    let message =
+        "stage all: site south: devices have stopped checking after the release worked on them (9 known devices; 3 missing)";
+    let (held, expected_version) = (Held::new(HeldCause::NoReports, message), stored(&cluster).version);
+    let step = ControllerStep { release: r1.clone(), expected_version, step: StepAction::SetHeld(Some(held.clone())) };
+    cluster.entry_of("controller", Command::ControllerStep(step)).result.unwrap();
+    assert_eq!(stored(&cluster).body.rollout.flag, Some(format!("NO_REPORTS: {message}")));
+
+    cluster.raise(9);
+    let (after, typed) = (stored(&cluster), Held { signal: Signal::ProvenContact, slice: Some("site south".to_owned()), ..held });
+    assert_eq!((after.version, &after.body.rollout.flag, after.body.rollout.held()), (expected_version, &None, Some(typed)));
 }

@@ -1,8 +1,7 @@
-//! Why an active rollout cannot progress. The controller stores this in the rollout's `flag`, so that every node can report it.
+//! Why a rollout cannot progress. The controller stores this in the rollout, so that every node can report it.
 
 use std::fmt;
 
-use crate::canonical::Canonical;
 use crate::named_enum;
 
 named_enum! {
@@ -13,7 +12,7 @@ named_enum! {
         NoDevices = "NO_DEVICES",
         /// No admitted device has been offered the release.
         NoOffers = "NO_OFFERS",
-        /// Devices were offered the release, but have not finished installing it.
+        /// The reports that the gate needs are missing.
         NoReports = "NO_REPORTS",
         /// Devices cannot download the release.
         DownloadErrors = "DOWNLOAD_ERRORS",
@@ -24,11 +23,29 @@ named_enum! {
     }
 }
 
+named_enum! {
+    /// The evidence that holds a rollout.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum Signal {
+        /// The outcomes and metrics of the devices that update.
+        #[default]
+        Outcomes = "OUTCOMES",
+        /// The checks of the devices that had already proven the release.
+        ProvenContact = "PROVEN_CONTACT",
+        /// The gate's Prometheus query.
+        Query = "QUERY",
+    }
+}
+
 /// A rollout that cannot progress. It continues automatically when the cause is gone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
     /// The cause.
     pub cause: HeldCause,
+    /// The evidence behind it.
+    pub signal: Signal,
+    /// The name of the slice to which it is confined, such as `model corgi`.
+    pub slice: Option<String>,
     /// The numbers and the next command, for people.
     pub message: String,
 }
@@ -40,31 +57,15 @@ impl fmt::Display for Held {
 }
 
 impl Held {
-    /// Precedes the release at the end of the message if the gate's query holds the rollout. Replaying the log depends on it.
-    pub const CHECK_QUERY: &str = ". Check the query with `tidegate get policy ";
-
-    /// Whether the gate's query is the cause. Stored holds tell that only by their message.
+    /// A hold that concerns the outcomes of all devices.
     #[must_use]
-    pub fn is_for_query(&self) -> bool {
-        self.message.rsplit_once(Self::CHECK_QUERY).is_some_and(|(_, release)| !release.contains(' '))
+    pub fn new(cause: HeldCause, message: impl Into<String>) -> Self {
+        Self { cause, signal: Signal::Outcomes, slice: None, message: message.into() }
     }
 
     /// Whether the devices report nothing or have stopped checking. The release may be the cause.
     #[must_use]
     pub fn is_for_silence(&self) -> bool {
-        self.cause == HeldCause::NoReports && !self.is_for_query()
-    }
-
-    /// The inverse of `Display`.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let (cause, message) = text.split_once(": ")?;
-        Some(Self { cause: HeldCause::parse(cause)?, message: message.to_owned() })
-    }
-}
-
-impl Canonical for Held {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.to_string().encode(out);
+        self.cause == HeldCause::NoReports && self.signal != Signal::Query
     }
 }

@@ -94,7 +94,7 @@ pub use feature::Feature;
 pub use field::Field;
 pub use fleet_limits::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Retention};
 pub use gate::{Gate, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest, Threshold};
-pub use held::{Held, HeldCause};
+pub use held::{Held, HeldCause, Signal};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};
 pub use ids::{
     AttestationKind, BatchId, BundleId, CohortId, DeviceKey, ExclusionId, HoldId, ObjectKind, ObjectRef, OverrideId, Principal,

@@ -59,7 +59,7 @@ pub struct Rollout {
     pub was_completed: bool,
     /// The operator's text, or a code such as GATE_FAILED or SUPERSEDED.
     pub reason: String,
-    /// Why a draft that should have been published was not, or why an active rollout is [held](Self::held).
+    /// Why a draft that should have been published was not, or how a release was [withdrawn](crate::withdrawal).
     pub flag: Option<String>,
     /// Since when an unlimited freeze holds its product or cohort, as far as it is not yet counted in `stage_paused`.
     /// Ramps are evaluated at that time: see [`Rollout::ramp_now`].
@@ -71,6 +71,8 @@ pub struct Rollout {
     pub dismissed: imbl::OrdSet<DeviceKey>,
     /// The gate's counts when it failed or the last stage passed; empty while a stage runs.
     pub evidence: Evidence,
+    /// Why it cannot progress, with the numbers of the moment at which it became held.
+    pub held: Option<Held>,
 }
 
 named_enum! {
@@ -207,6 +209,7 @@ impl Rollout {
             acknowledged_at: None,
             dismissed: imbl::OrdSet::new(),
             evidence: Evidence::default(),
+            held: None,
         }
     }
 
@@ -221,12 +224,12 @@ impl Rollout {
         base.map(|at| at.plus(self.stage_paused))
     }
 
-    /// Why it cannot progress, with the numbers of the moment at which it became held. `None` unless it is ACTIVE or has a waitlist.
+    /// Its hold, while that matters: `None` unless it is ACTIVE or has a waitlist.
     #[must_use]
     pub fn held(&self) -> Option<Held> {
         let has_waitlist =
             self.state == RolloutState::Completed && self.stage_state == StageState::Passed && !self.dismissed.is_empty();
-        Held::parse(self.flag.as_deref().filter(|_| self.state == RolloutState::Active || has_waitlist)?)
+        self.held.clone().filter(|_| self.state == RolloutState::Active || has_waitlist)
     }
 
     /// True while the trigger of an active rollout has not fired at `now`.

@@ -6,8 +6,15 @@ use tidegate_manifest::print::{Value, view};
 use tidegate_model::Object;
 
 /// Fields that depend on when a write is committed, so a preview cannot know them.
-const BOOKKEEPING: [&str; 6] =
-    ["status.flag", "status.version", "status.created", "status.salt", "status.activated_at", "status.stage_opened_at"];
+const BOOKKEEPING: [&str; 7] = [
+    "status.flag",
+    "status.held",
+    "status.version",
+    "status.created",
+    "status.salt",
+    "status.activated_at",
+    "status.stage_opened_at",
+];
 
 /// A field that differs. It is `None` where the manifest omits it.
 pub struct Field {

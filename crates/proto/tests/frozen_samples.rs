@@ -26,7 +26,7 @@ use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
 /// The values that a sample implies for fields that are newer than it.
-const DEFAULTS: [&str; 7] = ["Unspecified,", "None,", "0,", "false,", "\"\",", "[],", "{},"];
+const DEFAULTS: [&str; 8] = ["Outcomes,", "Unspecified,", "None,", "0,", "false,", "\"\",", "[],", "{},"];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)
@@ -367,7 +367,7 @@ fn dismissals_and_held_rollouts_are_read() {
 
 #[test]
 fn the_held_cause_of_refused_reports_is_read() {
-    let held = Held { cause: HeldCause::ReportsRefused, message: "full".to_owned() };
+    let held = Held::new(HeldCause::ReportsRefused, "full");
     let messages = frozen("reports-refused-v1", || vec![wire::Held::from(&held).encode_to_vec()]);
     assert_eq!(Held::try_from(wire::Held::decode(messages[0].as_slice()).unwrap()), Ok(held));
 }

@@ -160,7 +160,7 @@ mod tests {
     fn page(running: usize, held: usize) -> String {
         let active = Rollout { state: RolloutState::Active, ..Rollout::draft() };
         let mut rollouts = vec![active.clone(); running];
-        rollouts.extend(vec![Rollout { flag: Some("NO_OFFERS: 0 of 3".to_owned()), ..active }; held]);
+        rollouts.extend(vec![Rollout { held: Some(tidegate_model::Held::new(HeldCause::NoOffers, "0 of 3")), ..active }; held]);
         rollouts.push(Rollout { state: RolloutState::Paused, gate_failed: true, ..Rollout::draft() });
         let releases: Vec<Release> = rollouts.into_iter().enumerate().map(|(number, rollout)| release(number, rollout)).collect();
         let statuses = Statuses::of_catalog(Catalog::default(), Default::default(), Timestamp::from_secs(1));

@@ -237,8 +237,8 @@ mod tests {
 
     #[test]
     fn a_message_about_a_held_rollout_has_the_cause() {
-        let flag = Some("NO_OFFERS: 0 of 3 were offered it".to_owned());
-        let release = release(Rollout { state: RolloutState::Active, flag, ..Rollout::draft() });
+        let held = Some(tidegate_model::Held::new(tidegate_model::HeldCause::NoOffers, "0 of 3 were offered it"));
+        let release = release(Rollout { state: RolloutState::Active, held, ..Rollout::draft() });
         let statuses = statuses();
         let status = statuses.of(&release, None);
         let mut data = String::new();

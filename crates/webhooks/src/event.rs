@@ -84,6 +84,7 @@ pub fn changes(before: Option<&Status<'_>>, after: &Status<'_>) -> Option<Rollou
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_model::{Held, HeldCause};
     use tidegate_model::{Rollout, StageState, Timestamp};
 
     use super::*;
@@ -131,8 +132,8 @@ mod tests {
 
     #[test]
     fn a_held_rollout_yields_one_event_per_cause_and_one_when_it_continues() {
-        let active = |stage_state, flag: &str| Rollout {
-            flag: (!flag.is_empty()).then(|| flag.to_owned()),
+        let active = |stage_state, held: &str| Rollout {
+            held: held.split_once(": ").map(|(cause, message)| Held::new(HeldCause::parse(cause).expect("a cause"), message)),
             ..rollout(RolloutState::Active, stage_state, 0)
         };
         let course = [
@@ -145,7 +146,7 @@ mod tests {
         ];
         let mut was = &active(StageState::Open, "");
         for (now, event) in &course {
-            assert_eq!(changes(Some(was), now), *event, "{:?} {:?}", now.stage_state, now.flag);
+            assert_eq!(changes(Some(was), now), *event, "{:?} {:?}", now.stage_state, now.held);
             was = now;
         }
     }
@@ -154,7 +155,7 @@ mod tests {
     fn a_held_waitlist_yields_the_same_events() {
         let dismissed = [tidegate_model::DeviceKey::new("d1").unwrap()].into_iter().collect();
         let waiting = Rollout { dismissed, ..rollout(RolloutState::Completed, StageState::Passed, 0) };
-        let held = Rollout { flag: Some("NO_REPORTS: 10 missing".to_owned()), ..waiting.clone() };
+        let held = Rollout { held: Some(Held::new(HeldCause::NoReports, "10 missing")), ..waiting.clone() };
         assert_eq!(changes(Some(&waiting), &held), Some(RolloutEvent::Held));
         assert_eq!(changes(Some(&held), &held), None);
         assert_eq!(changes(Some(&held), &waiting), Some(RolloutEvent::Continued));

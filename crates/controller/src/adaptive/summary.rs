@@ -4,7 +4,6 @@ use tidegate_model::Span;
 
 use super::control::{Arms, Comparison, Counted, Share};
 use super::{Census, Population, Tests};
-use crate::held_mark::LOST_PROVEN;
 use crate::limits::{MODEL_ATTRIBUTE, WINDOWED_SLICE};
 
 /// Failing models that are named; the others are counted. As many other slices are named.
@@ -196,7 +195,7 @@ fn offline(share: Share) -> Option<String> {
 /// Describes the slice in which too many proven devices have stopped checking.
 pub(crate) fn lost_proven(slice: Option<&str>, Arms { updated, control }: Arms) -> String {
     format!(
-        "{}{} of {} sampled devices {LOST_PROVEN}, and {} of {} that are not updated",
+        "{}{} of {} sampled devices have stopped checking after the release worked on them, and {} of {} that are not updated",
         slice.map(|slice| format!("{slice}: ")).unwrap_or_default(),
         updated.affected,
         updated.devices,

@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 
 use tidegate_fleet::Ending;
 use tidegate_fleet::totals::add_outcomes;
-use tidegate_model::{Catalog, Exposure, Held, Release, RolloutState, withdrawal};
+use tidegate_model::{Catalog, Exposure, Held, Release, RolloutState, Signal, withdrawal};
 
 use super::entry::{CountedAttempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
 use super::{Rules, Summary};
 use crate::adaptive::control::{Arms, Counted, Overdue};
 use crate::adaptive::{Membership, Regularity, Scope, Standing, WeakProof};
 use crate::gate_counts::{GateCounts, Tally};
-use crate::held_mark::{LOST_PROVEN, slice_of};
 use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
 use crate::{proven, silence};
@@ -186,7 +185,7 @@ pub(super) fn is_stopped(catalog: &Catalog, rules: &Rules, release: &str) -> boo
 }
 
 pub(super) fn hold(catalog: &Catalog, rules: &Rules) -> Option<Held> {
-    catalog.releases().get(&rules.release)?.body.rollout.held().filter(|held| held.message.contains(LOST_PROVEN))
+    catalog.releases().get(&rules.release)?.body.rollout.held().filter(|held| held.signal == Signal::ProvenContact)
 }
 
 fn tolerated(rules: &Rules) -> f64 {
@@ -253,7 +252,7 @@ impl Sums<'_> {
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
         let Summary { silence, contact, lost_proven, overdue_proven, baseline, hold, .. } = &mut self.summary;
-        let (labels, held) = (self.labels, hold.as_ref().map(slice_of));
+        let (labels, held) = (self.labels, hold.as_ref().map(|held| held.slice.as_deref()));
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)

@@ -1,6 +1,6 @@
 //! The states of a rollout, and their causes.
 
-use tidegate_model::{Held, HeldCause, ObjectRef, Timestamp, named_enum};
+use tidegate_model::{Held, HeldCause, ObjectRef, Signal, Timestamp, named_enum};
 
 named_enum! {
     /// What a rollout is doing. Unlike its lifecycle state, this accounts for everything that can stop it.
@@ -179,7 +179,7 @@ impl Cause {
         match held.cause {
             HeldCause::NoDevices => Self::NoDevices,
             HeldCause::NoOffers => Self::NoOffers,
-            HeldCause::NoReports if held.is_for_query() => Self::QueryUnavailable,
+            HeldCause::NoReports if held.signal == Signal::Query => Self::QueryUnavailable,
             HeldCause::NoReports => Self::NoReports,
             HeldCause::DownloadErrors => Self::DownloadErrors,
             HeldCause::TooFewSuccesses => Self::TooFewSuccesses,

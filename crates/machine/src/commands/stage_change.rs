@@ -1,7 +1,7 @@
 //! Opens and passes stages and cells, for both operators and gates. Callers check the preconditions.
 
 use tidegate_model::{
-    Cell, CellState, Evidence, Exposure, Held, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp, limits,
+    Cell, CellState, Evidence, Exposure, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp, limits,
     pacing, waitlist,
 };
 
@@ -162,9 +162,10 @@ pub(crate) fn clear_empty_stage(rollout: &mut Rollout) {
     }
 }
 
-/// Clears the flag if it marks the rollout as held. A flag that the release got as a draft stays.
+/// Ends its hold, if it has one.
 pub(crate) fn clear_held(rollout: &mut Rollout) {
-    rollout.flag.take_if(|flag| Held::parse(flag).is_some());
+    rollout.held = None;
+    crate::legacy_held::clear(rollout);
 }
 
 /// Excludes an interval from the ramps and bakes that had started by then.

@@ -90,8 +90,9 @@ pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
 }
 
 fn clear(rollout: &mut Rollout) {
-    if rollout.held().is_some() {
-        rollout.flag = None;
+    let has_waitlist = rollout.stage_state == StageState::Passed && !rollout.dismissed.is_empty();
+    if rollout.state == RolloutState::Active || rollout.state == RolloutState::Completed && has_waitlist {
+        super::stage_change::clear_held(rollout);
     }
     rollout.dismissed.clear();
 }

@@ -92,7 +92,8 @@ fn release_widens(edit: &Edit, before: &Release, after: &Release) -> bool {
         }
         (RolloutState::Active, RolloutState::Active | RolloutState::Paused) | (RolloutState::Completed, RolloutState::Paused) => {
             let (reason, flag, frozen_since) = (new.reason.clone(), new.flag.clone(), old.frozen_since.or(new.frozen_since));
-            *new != Rollout { state: new.state, paused_at: new.paused_at, reason, flag, frozen_since, ..old.clone() }
+            let held = new.held.clone();
+            *new != Rollout { state: new.state, paused_at: new.paused_at, reason, flag, held, frozen_since, ..old.clone() }
         }
         // A waitlist that comes back only keeps devices from the release.
         (RolloutState::Completed, RolloutState::Completed) if old.dismissed.is_empty() => {

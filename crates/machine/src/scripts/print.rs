@@ -154,6 +154,9 @@ fn cells_and_roster(rollout: &Rollout) -> String {
         let Outcomes { attempted, failed, .. } = rollout.evidence.stage;
         write!(out, " counted {failed} of {attempted} failed").unwrap();
     }
+    if let Some(held) = &rollout.held {
+        write!(out, " held {held}").unwrap();
+    }
     if let Some(flag) = &rollout.flag {
         write!(out, " flag {flag}").unwrap();
     }

@@ -85,9 +85,7 @@ pub(super) fn step(step: &str, args: &Args) -> StepAction {
         "fail" => StepAction::Fail { domain, reason: args.get("reason").unwrap_or("GATE_FAILED").to_owned(), evidence },
         "admit" => StepAction::Admit { devices: devices(), size: args.get("size").unwrap().parse().unwrap() },
         "dismiss" => StepAction::Dismiss(devices()),
-        "held" => StepAction::SetHeld(
-            args.get("cause").map(|cause| Held { cause: HeldCause::parse(cause).unwrap(), message: "0 of 3".to_owned() }),
-        ),
+        "held" => StepAction::SetHeld(args.get("cause").map(|cause| Held::new(HeldCause::parse(cause).unwrap(), "0 of 3"))),
         "freeze" => StepAction::Freeze { since: instant(args.get("since").unwrap()) },
         "thaw" => StepAction::Thaw { until: instant(args.get("until").unwrap()) },
         "complete" => StepAction::Complete,

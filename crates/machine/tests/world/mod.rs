@@ -208,7 +208,7 @@ fn step() -> impl Strategy<Value = StepAction> {
     let domain = || prop::option::of(select(DOMAINS.to_vec()).prop_map(str::to_owned));
     let opened = prop::collection::btree_set(select(DOMAINS.to_vec()).prop_map(str::to_owned), 1..3);
     let keys = prop::collection::btree_set((0..9u8).prop_map(|number| DeviceKey::new(&format!("d{number}")).unwrap()), 0..4);
-    let held = Held { cause: HeldCause::NoOffers, message: "0 of 3".to_owned() };
+    let held = Held::new(HeldCause::NoOffers, "0 of 3");
     let lack = select(vec![Lack::Sample, Lack::Success, Lack::Approvals, Lack::Devices]);
     let instant = || (0..2_000i64).prop_map(|secs| Timestamp::from_secs(START + secs));
     prop_oneof![

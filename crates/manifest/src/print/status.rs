@@ -68,4 +68,5 @@ fn rollout(map: Map, rollout: &Rollout) -> Map {
         .flag("was_completed", rollout.was_completed)
         .some_text("reason", &rollout.reason)
         .optional_text("flag", rollout.flag.as_ref())
+        .optional_text("held", rollout.held.as_ref())
 }

@@ -69,12 +69,22 @@ impl Canonical for Rollout {
             state, salt, salt_origin, activated_at, stage_index, stage_state, stage_opened_at, stage_settled_at,
             stage_paused, passed, paused_at, paused_total, cells, admitted, admitted_max, approvals, gate_failed, revert_to,
             revert_share, open_barrier, was_completed, reason, flag;
-            frozen_since, acknowledged_at, dismissed, evidence
+            frozen_since, acknowledged_at, dismissed, evidence, held
         }
         later(1, frozen_since.as_ref(), out);
         later(2, acknowledged_at.as_ref(), out);
         later(3, (!dismissed.is_empty()).then_some(dismissed), out);
+        later(4, held.as_ref(), out);
         evidence.encode(out);
+    }
+}
+
+/// Tags 253 and 254 differ from all that can follow, like that of [`Evidence`].
+impl Canonical for crate::Held {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.to_string().encode(out);
+        later(253, (self.signal != crate::Signal::Outcomes).then_some(&self.signal.as_str().to_owned()), out);
+        later(254, self.slice.as_ref(), out);
     }
 }
 

@@ -15,10 +15,11 @@ enumeration! {
         NoDevices = NoDevices, NoOffers = NoOffers, NoReports = NoReports, DownloadErrors = DownloadErrors,
         TooFewSuccesses = TooFewSuccesses, ReportsRefused = ReportsRefused,
     } unspecified Err(Problem::Missing);
+    Signal { Outcomes = Outcomes, ProvenContact = ProvenContact, Query = Query } unspecified Ok(tidegate_model::Signal::Outcomes);
 }
 
 message! {
-    Held { cause, message }
+    Held { cause, signal, slice, message }
 }
 
 oneof! {

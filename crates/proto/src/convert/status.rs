@@ -1,6 +1,6 @@
 //! Outcome counts and held causes in the admin API.
 
-use tidegate_model::{Held, HeldCause, Outcomes};
+use tidegate_model::{Held, HeldCause, Outcomes, Signal};
 
 use crate::admin::v1::{RolloutCounts, RolloutHeld};
 
@@ -18,7 +18,8 @@ impl From<RolloutCounts> for Outcomes {
 
 impl From<&Held> for RolloutHeld {
     fn from(held: &Held) -> Self {
-        Self { cause: held.cause.as_str().to_owned(), message: held.message.clone() }
+        let Held { cause, signal, slice, message } = held.clone();
+        Self { cause: cause.as_str().to_owned(), signal: signal.as_str().to_owned(), slice, message }
     }
 }
 
@@ -26,6 +27,7 @@ impl RolloutHeld {
     /// `None` for a cause that this build does not know.
     #[must_use]
     pub fn to_model(&self) -> Option<Held> {
-        Some(Held { cause: HeldCause::parse(&self.cause)?, message: self.message.clone() })
+        let Self { cause, signal, slice, message } = self.clone();
+        Some(Held { cause: HeldCause::parse(&cause)?, signal: Signal::parse(&signal).unwrap_or_default(), slice, message })
     }
 }

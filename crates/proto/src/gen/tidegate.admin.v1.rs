@@ -15427,6 +15427,12 @@ pub struct RolloutHeld {
     /// The numbers and the next command, for people.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
+    /// The evidence behind it: OUTCOMES, PROVEN_CONTACT or QUERY. More may be added.
+    #[prost(string, tag = "3")]
+    pub signal: ::prost::alloc::string::String,
+    /// The name of the slice to which it is confined, such as "model corgi".
+    #[prost(string, optional, tag = "4")]
+    pub slice: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Current outcomes of the devices that started in a stage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

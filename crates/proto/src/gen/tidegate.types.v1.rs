@@ -1223,7 +1223,7 @@ pub struct Rollout {
     pub was_completed: bool,
     #[prost(string, tag = "22")]
     pub reason: ::prost::alloc::string::String,
-    /// Why a draft was not published by its trigger, or "CAUSE: message" while an active rollout is held.
+    /// Why a draft was not published by its trigger, or how a release was withdrawn.
     #[prost(string, optional, tag = "23")]
     pub flag: ::core::option::Option<::prost::alloc::string::String>,
     /// Since when an unlimited freeze holds it, as far as that is not yet in stage_paused_ms.
@@ -1238,6 +1238,24 @@ pub struct Rollout {
     /// What its gate had counted when it failed, or when the last stage passed; left out while a stage is under way.
     #[prost(message, optional, tag = "27")]
     pub evidence: ::core::option::Option<Evidence>,
+    /// Why it cannot progress.
+    #[prost(message, optional, tag = "28")]
+    pub held: ::core::option::Option<Held>,
+}
+/// Why a rollout cannot progress.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Held {
+    #[prost(enumeration = "HeldCause", tag = "1")]
+    pub cause: i32,
+    /// The numbers and the next command, for people.
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
+    /// The evidence behind it. Unspecified stands for outcomes.
+    #[prost(enumeration = "Signal", tag = "3")]
+    pub signal: i32,
+    /// The name of the slice to which it is confined, such as "model corgi".
+    #[prost(string, optional, tag = "4")]
+    pub slice: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// What was counted when a gate gave its verdict.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1464,6 +1482,82 @@ impl Lack {
             "LACK_SUCCESS" => Some(Self::Success),
             "LACK_APPROVALS" => Some(Self::Approvals),
             "LACK_DEVICES" => Some(Self::Devices),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Signal {
+    Unspecified = 0,
+    /// The outcomes and metrics of the devices that update.
+    Outcomes = 1,
+    /// The checks of the devices that had already proven the release.
+    ProvenContact = 2,
+    /// The gate's Prometheus query.
+    Query = 3,
+}
+impl Signal {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SIGNAL_UNSPECIFIED",
+            Self::Outcomes => "SIGNAL_OUTCOMES",
+            Self::ProvenContact => "SIGNAL_PROVEN_CONTACT",
+            Self::Query => "SIGNAL_QUERY",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SIGNAL_UNSPECIFIED" => Some(Self::Unspecified),
+            "SIGNAL_OUTCOMES" => Some(Self::Outcomes),
+            "SIGNAL_PROVEN_CONTACT" => Some(Self::ProvenContact),
+            "SIGNAL_QUERY" => Some(Self::Query),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum HeldCause {
+    Unspecified = 0,
+    NoDevices = 1,
+    NoOffers = 2,
+    NoReports = 3,
+    DownloadErrors = 4,
+    TooFewSuccesses = 5,
+    ReportsRefused = 6,
+}
+impl HeldCause {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "HELD_CAUSE_UNSPECIFIED",
+            Self::NoDevices => "HELD_CAUSE_NO_DEVICES",
+            Self::NoOffers => "HELD_CAUSE_NO_OFFERS",
+            Self::NoReports => "HELD_CAUSE_NO_REPORTS",
+            Self::DownloadErrors => "HELD_CAUSE_DOWNLOAD_ERRORS",
+            Self::TooFewSuccesses => "HELD_CAUSE_TOO_FEW_SUCCESSES",
+            Self::ReportsRefused => "HELD_CAUSE_REPORTS_REFUSED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "HELD_CAUSE_UNSPECIFIED" => Some(Self::Unspecified),
+            "HELD_CAUSE_NO_DEVICES" => Some(Self::NoDevices),
+            "HELD_CAUSE_NO_OFFERS" => Some(Self::NoOffers),
+            "HELD_CAUSE_NO_REPORTS" => Some(Self::NoReports),
+            "HELD_CAUSE_DOWNLOAD_ERRORS" => Some(Self::DownloadErrors),
+            "HELD_CAUSE_TOO_FEW_SUCCESSES" => Some(Self::TooFewSuccesses),
+            "HELD_CAUSE_REPORTS_REFUSED" => Some(Self::ReportsRefused),
             _ => None,
         }
     }
@@ -2368,15 +2462,6 @@ pub struct SetHeld {
     #[prost(message, optional, tag = "1")]
     pub held: ::core::option::Option<Held>,
 }
-/// Why a rollout cannot progress.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Held {
-    #[prost(enumeration = "HeldCause", tag = "1")]
-    pub cause: i32,
-    /// The numbers and the next command, for people.
-    #[prost(string, tag = "2")]
-    pub message: ::prost::alloc::string::String,
-}
 /// Brings a completed release into a cohort that follows its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Follow {
@@ -2738,47 +2823,6 @@ impl Field {
             "FIELD_SCOPE" => Some(Self::Scope),
             "FIELD_EVIDENCE" => Some(Self::Evidence),
             "FIELD_PUBLIC" => Some(Self::Public),
-            _ => None,
-        }
-    }
-}
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum HeldCause {
-    Unspecified = 0,
-    NoDevices = 1,
-    NoOffers = 2,
-    NoReports = 3,
-    DownloadErrors = 4,
-    TooFewSuccesses = 5,
-    ReportsRefused = 6,
-}
-impl HeldCause {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "HELD_CAUSE_UNSPECIFIED",
-            Self::NoDevices => "HELD_CAUSE_NO_DEVICES",
-            Self::NoOffers => "HELD_CAUSE_NO_OFFERS",
-            Self::NoReports => "HELD_CAUSE_NO_REPORTS",
-            Self::DownloadErrors => "HELD_CAUSE_DOWNLOAD_ERRORS",
-            Self::TooFewSuccesses => "HELD_CAUSE_TOO_FEW_SUCCESSES",
-            Self::ReportsRefused => "HELD_CAUSE_REPORTS_REFUSED",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "HELD_CAUSE_UNSPECIFIED" => Some(Self::Unspecified),
-            "HELD_CAUSE_NO_DEVICES" => Some(Self::NoDevices),
-            "HELD_CAUSE_NO_OFFERS" => Some(Self::NoOffers),
-            "HELD_CAUSE_NO_REPORTS" => Some(Self::NoReports),
-            "HELD_CAUSE_DOWNLOAD_ERRORS" => Some(Self::DownloadErrors),
-            "HELD_CAUSE_TOO_FEW_SUCCESSES" => Some(Self::TooFewSuccesses),
-            "HELD_CAUSE_REPORTS_REFUSED" => Some(Self::ReportsRefused),
             _ => None,
         }
     }

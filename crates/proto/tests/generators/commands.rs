@@ -168,7 +168,7 @@ pub fn adaptive_step() -> BoxedStrategy<ControllerStep> {
 
 fn adaptive_action() -> BoxedStrategy<StepAction> {
     let cause = proptest::sample::select(tidegate_model::HeldCause::ALL.to_vec());
-    let held = (cause, words()).prop_map(|(cause, message)| tidegate_model::Held { cause, message });
+    let held = (cause, words()).prop_map(|(cause, message)| tidegate_model::Held::new(cause, message));
     prop_oneof![set(device_key()).prop_map(StepAction::Dismiss), maybe(held).prop_map(StepAction::SetHeld)].boxed()
 }
 

@@ -273,6 +273,7 @@ pub fn rollout() -> BoxedStrategy<Rollout> {
             acknowledged_at: fifth.1,
             dismissed: fifth.2.into_iter().collect(),
             evidence: fifth.3,
+            ..Rollout::draft()
         })
         .boxed()
 }

@@ -5,8 +5,9 @@ use tidegate_model::{Held, HeldCause};
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
 use crate::rejection::Cause;
+use crate::settings::SAFE_DEFAULTS;
 
-/// Sets or clears the held flag. A frozen rollout is not expected to progress, so the only cause that can be set is refused
+/// Sets or clears the hold. A frozen rollout is not expected to progress, so the only cause that can be set is refused
 /// reports, for which the controller itself froze it. Does not change the revision.
 pub(super) fn set_held(edit: &mut Edit, context: &StepContext, held: Option<&Held>) -> Result<(), Cause> {
     if !context.has_open_waitlist(edit) || context.rollout().dismissed.is_empty() {
@@ -16,7 +17,11 @@ pub(super) fn set_held(edit: &mut Edit, context: &StepContext, held: Option<&Hel
         context.require_unfrozen()?;
     }
     let mut release = context.body().clone();
-    release.rollout.flag = held.map(Held::to_string);
+    if edit.settings.cluster_version >= SAFE_DEFAULTS {
+        release.rollout.held = held.cloned();
+    } else {
+        release.rollout.flag = held.map(Held::to_string);
+    }
     edit.put(release, BumpRevision::No);
     Ok(())
 }

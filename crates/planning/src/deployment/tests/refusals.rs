@@ -26,7 +26,7 @@ fn failure() -> StepAction {
 }
 
 fn hold(cause: HeldCause, message: &str) -> StepAction {
-    StepAction::SetHeld(Some(Held { cause, message: message.to_owned() }))
+    StepAction::SetHeld(Some(Held::new(cause, message)))
 }
 
 impl Cluster {
@@ -63,7 +63,13 @@ fn a_version_that_has_failed_in_one_environment_is_refused_in_another() {
     for (step, is_refused) in [
         (failure(), true),
         (hold(HeldCause::NoReports, "silent"), true),
-        (hold(HeldCause::NoReports, &format!("no data{}web-prod-3.0.0`", Held::CHECK_QUERY)), false),
+        (
+            StepAction::SetHeld(Some(Held {
+                signal: tidegate_model::Signal::Query,
+                ..Held::new(HeldCause::NoReports, "no data")
+            })),
+            false,
+        ),
         (hold(HeldCause::NoDevices, "empty"), false),
     ] {
         let mut cluster = Cluster::with_split();

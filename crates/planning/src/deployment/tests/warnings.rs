@@ -29,7 +29,7 @@ fn overtaking_a_rollout_whose_devices_are_silent_is_a_warning() {
     let warnings =
         |cluster: &Cluster| Vec::from_iter(cluster.plan(new("4.0.0")).unwrap().notices.into_iter().filter(Notice::is_warning));
     assert_eq!(warnings(&cluster), []);
-    let step = StepAction::SetHeld(Some(Held { cause: HeldCause::NoReports, message: "silent".to_owned() }));
+    let step = StepAction::SetHeld(Some(Held::new(HeldCause::NoReports, "silent")));
     let expected_version = cluster.catalog().releases()[&release].version;
     cluster.run(Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step })).unwrap();
     assert_eq!(warnings(&cluster), [Notice::OvertakesHeld(release.clone())]);

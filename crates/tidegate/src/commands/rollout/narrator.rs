@@ -80,7 +80,7 @@ mod tests {
     fn each_cause_is_printed_once() {
         let mut narrator = Narrator::default();
         let mut lines = |cause: &str, message: &str| {
-            let held = Some(RolloutHeld { cause: cause.to_owned(), message: message.to_owned() });
+            let held = Some(RolloutHeld { cause: cause.to_owned(), message: message.to_owned(), ..RolloutHeld::default() });
             narrator.lines(&Observation { held, ..Observation::of("runs".to_owned()) }, Duration::ZERO)
         };
         assert_eq!(lines("NO_OFFERS", "0 of 1"), ["runs", "is held: NO_OFFERS: 0 of 1"]);

@@ -77,7 +77,8 @@ pub fn held_line(held: &RolloutHeld) -> String {
 
 /// The field `held` of JSON and YAML output.
 pub fn held(held: &RolloutHeld) -> Value {
-    map([("cause", text(&held.cause)), ("message", text(&held.message))])
+    let slice = held.slice.as_ref().map_or(Value::Null, text);
+    map([("cause", text(&held.cause)), ("signal", text(&held.signal)), ("slice", slice), ("message", text(&held.message))])
 }
 
 /// The field `status` of JSON and YAML output.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use tidegate_eligibility::{Decision, Request, Snapshot, Stamp, decide};
+use tidegate_eligibility::{Decision, Premises, Query, Request, Snapshot, Stamp, decide_under};
 use tidegate_model::{Catalog, CatalogChange, Object, ProductId, Timestamp};
 use tidegate_platform::BootTime;
 use tidegate_platform::freshness::padded;
@@ -34,7 +34,7 @@ impl LocalSnapshot {
     /// Decides a check as a node would on this snapshot at `now`. Test [`staleness`](Self::staleness) **after** this returns.
     #[must_use]
     pub fn decide(&self, request: &Request<'_>, now: Timestamp) -> Decision<'_> {
-        decide(&self.snapshot, request, now)
+        decide_under(&self.snapshot, request, Query::Update, Premises { is_unpaced: true, ..Premises::default() }, now)
     }
 
     /// The compiled snapshot.

@@ -39,8 +39,8 @@ pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{Proof, Stall, Standing};
 pub(crate) use self::summary::{
     NONE_FINISHED, acknowledged as acknowledged_finding, crashes as crash_finding, failing_slice, findings,
-    lost_proven as lost_proven_finding, outage as outage_finding, overdue_slice, retrying as retrying_finding, summary,
-    weak_proof as weak_proof_finding,
+    lost_proven as lost_proven_finding, outage as outage_finding, overdue_slice, retrying as retrying_finding,
+    slices as slices_finding, summary, weak_proof as weak_proof_finding,
 };
 pub(crate) use self::timeline::{End, Offer};
 pub(crate) use self::timing::Timing;

@@ -61,7 +61,7 @@ fn needs_operator(state: &State, reports: &DeviceReports<'_>, command: &Command)
         return false;
     }
     match step {
-        StepAction::Pass { .. } => true,
+        StepAction::Pass { .. } | StepAction::OpenBoards(_) => true,
         StepAction::Admit { .. } => reports.slots(&RolloutView::of(state.catalog(), stored)).is_some_and(|it| it.has_earned()),
         _ => false, // No other step widens a rollout because of reports.
     }
@@ -204,7 +204,8 @@ impl Controller {
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(needs_ledger);
         let stale = self.ledgers.update(catalog, fleet_state, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
-        (DeviceReports { catalog, fleet_state, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
+        let Self { ledgers, queries, update_slots, idle, .. } = self;
+        (DeviceReports { catalog, fleet_state, ledgers, queries, update_slots, now }, idle)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::gate_counts::StageCounts;
 use crate::grace::Grace;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
-use crate::limits::{FAILED_NAMES_MAX, LOST_AFTER_DEADLINES, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
+use crate::limits::{FAILED_NAMES_MAX, LOST_AFTER_DEADLINES, MISSED_TURNS_MAX, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
 use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -23,6 +23,7 @@ pub(crate) struct DeviceReports<'a> {
     pub(crate) fleet_state: &'a FleetState,
     pub(crate) ledgers: &'a Ledgers,
     pub(crate) queries: &'a Queries,
+    pub(crate) update_slots: &'a update_slots::UpdateSlots,
     pub(crate) now: Timestamp,
 }
 
@@ -31,6 +32,7 @@ impl DeviceReports<'_> {
     pub(crate) fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
+        self.leave_out_offline(rollout, ledger.rules(), &mut counted);
         if let Some(slots) = self.slots(rollout) {
             let is_stuck = summary.population.admitted.failed > 0
                 && update_slots::is_stuck(self.catalog, self.fleet_state, rollout.release(), self.now);
@@ -40,6 +42,20 @@ impl DeviceReports<'_> {
             }
         }
         counted
+    }
+
+    /// A device stays in the queue for an update slot when it goes offline. Once it has missed its turn, nothing waits for it.
+    fn leave_out_offline(&self, rollout: &RolloutView<'_>, rules: &Rules, counted: &mut StageCounts) {
+        let (release, Some(stage)) = (rollout.release(), rollout.stage().filter(|_| counted.stage.unfinished > 0)) else {
+            return;
+        };
+        for key in self.update_slots.missed_turns(release).take(MISSED_TURNS_MAX) {
+            let device = Loaded::find(self.catalog, self.fleet_state, &release.product, key);
+            let known = device.known();
+            if known.seen.is_some_and(|seen| seen.queued_in().is_some()) && stage.selector.matches(&known) {
+                counted.each(rules.cell_of(&known), |counts| counts.unfinished = counts.unfinished.saturating_sub(1));
+            }
+        }
     }
 
     /// `None` unless the current stage has an adaptive gate.
@@ -81,11 +97,11 @@ impl DeviceReports<'_> {
         counted
     }
 
-    /// The change of the roster that is due, if any.
-    pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
+    /// The change of the roster that is due, if any. `awaits_signal` tells whether the gate's query or a metric is in doubt.
+    pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>, awaits_signal: bool) -> Option<StepAction> {
         let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
         if ledger.rules().has_passed {
-            self.slots(rollout)?.waitlist_step()
+            self.slots(rollout)?.waitlist_step(awaits_signal)
         } else if !rollout.is_stage_open() || !rollout.has_stages() {
             None
         } else if stage.reassigns_slots() {
@@ -124,6 +140,7 @@ impl DeviceReports<'_> {
             .tests(stage)
             .map(|tests| adaptive::findings(&tests, &summary.population, summary.overdue_proven, is_withdrawn))
             .unwrap_or_default();
+        lines.extend(adaptive::slices_finding(&summary.population, &summary.sliced_by).filter(|_| rollout.is_running(self.now)));
         let slots = self.slots(rollout).filter(|_| rollout.is_running(self.now));
         lines.extend(slots.and_then(|slots| slots.stacking_finding()));
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));

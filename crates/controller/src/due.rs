@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{
     Catalog, CellState, CohortId, Command, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction,
-    Stored, Timestamp, Version, continuous, waitlist,
+    Stored, Timestamp, Version, continuous, late_pacing, waitlist,
 };
 
 use crate::device_reports::DeviceReports;
@@ -145,7 +145,10 @@ impl<'a> Round<'a> {
         }
         let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
         let judged = if has_failed(&judged) { judged } else { late::failure(self.catalog, view, &counted).or(judged) };
-        let judged = judged.map(|step| self.with_evidence(view, step, &counted));
+        // Boards open before the last gate passes, so that their devices are never denied in between.
+        let passes = matches!(judged, Some(StepAction::Pass { .. }));
+        let boards = passes.then(|| self.reports.slots(view)?.open_boards()).flatten();
+        let judged = boards.or(judged.map(|step| self.with_evidence(view, step, &counted)));
         let held = || self.mark_held(view, &counted, is_frozen);
         let step = if is_frozen || has_failed(&judged) {
             judged.or_else(held)
@@ -159,14 +162,19 @@ impl<'a> Round<'a> {
         step.map(|step| view.command(step))
     }
 
-    /// A completed rollout fails if its devices do, and gives slots to its waitlist.
+    /// A completed rollout fails if its devices do, and gives slots to the devices that need one.
     fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
         self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
         let counted = self.counted(view);
         let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(view, step, &counted));
-        let has_waitlist = view.is_watched() && !self.is_suspended(view);
+        let gives_slots = (view.is_watched() || late_pacing::is_in_force(view.rollout())) && !self.is_suspended(view);
         let waitlist_step = || self.roster_step(view, &counted).or_else(|| self.mark_held(view, &counted, false));
-        failure.or_else(|| has_waitlist.then(waitlist_step).flatten())
+        // No slot is given during a grace period, so new devices go on the waitlist, which status names.
+        let listing = || {
+            self.reports.grace(view).filter(|_| late_pacing::is_in_force(view.rollout()) && !view.is_watched())?;
+            self.reports.roster_step(view, true).filter(|step| matches!(step, StepAction::Dismiss(_)))
+        };
+        failure.or_else(|| if gives_slots { waitlist_step() } else { listing() })
     }
 
     /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query or a metric is in doubt.
@@ -174,7 +182,7 @@ impl<'a> Round<'a> {
         let is_in_doubt =
             counted.stage.awaits_query() || counted.stage.awaits_metric() || counted.stage.metrics != MetricVerdict::Fine;
         // Ending the waitlist admits its devices.
-        self.reports.roster_step(view).filter(|step| matches!(step, StepAction::Dismiss(_)) || !is_in_doubt)
+        self.reports.roster_step(view, is_in_doubt).filter(|step| matches!(step, StepAction::Dismiss(_)) || !is_in_doubt)
     }
 
     /// Whether the rollout may only fail: during a freeze, or a grace period.

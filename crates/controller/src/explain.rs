@@ -18,7 +18,11 @@ use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
 use crate::status::{Cause, Counters, Status, Statuses};
+use crate::update_slots::UpdateSlots;
 use crate::{isolation, judge, quota};
+
+/// Open boards that are named. The others are counted.
+const BOARDS_NAMED_MAX: usize = 5;
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,7 +85,8 @@ pub fn explain(state: &State, fleet_state: &FleetState, release: &ReleaseId, now
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let ledgers = Ledgers::of_one(catalog, fleet_state, view, now);
-    progress(state, &DeviceReports { catalog, fleet_state, ledgers: &ledgers, queries: &Queries::default(), now }, release)
+    let (queries, update_slots) = (&Queries::default(), &UpdateSlots::default());
+    progress(state, &DeviceReports { catalog, fleet_state, ledgers: &ledgers, queries, update_slots, now }, release)
 }
 
 /// Like [`explain`], from a ledger that is complete and up to date.
@@ -137,6 +142,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
             view.release().product
         )
     }));
+    progress.waits.extend(late_pacing(&view));
     progress.waits.extend(failures_outside_stages(fleet_state, &view));
     progress.waits.extend(reports.ledgers.get(view.release()).and_then(|ledger| crate::roster::shortfall(&view, ledger)));
     progress.waits.extend(crate::update_slots::describe(catalog, fleet_state, reports.ledgers, view.release(), now));
@@ -146,6 +152,20 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
             .map(|(name, value)| format!("devices with {name} {value} are held: failures are confined to them")),
     );
     Some(progress)
+}
+
+/// Which devices need a slot after the last gate.
+fn late_pacing(view: &RolloutView<'_>) -> Option<String> {
+    let open = &view.rollout().open_boards;
+    let names = open.iter().take(BOARDS_NAMED_MAX).map(|board| if board.is_empty() { "(none)" } else { board });
+    let others =
+        Some(open.len().saturating_sub(BOARDS_NAMED_MAX)).filter(|more| *more > 0).map(|more| format!(" and {more} more"));
+    let devices = match open.len() {
+        0 => "further devices".to_owned(),
+        _ => format!("devices of other boards or models than {}{}", Vec::from_iter(names).join(", "), others.unwrap_or_default()),
+    };
+    tidegate_model::late_pacing::is_in_force(view.rollout())
+        .then(|| format!("{devices} get it in steps, as the first of them prove it"))
 }
 
 /// Only an adaptive gate counts the attempts that began when no stage was open.
@@ -415,7 +435,7 @@ fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
         Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),
         Verdict::Unsettled if counts.known == 0 => "no known devices".to_owned(),
         Verdict::Unsettled => format!("waits for the outcome of {} of {} known devices", counts.awaited, counts.known),
-        Verdict::Fail(_) | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => verdict.to_string(),
+        Verdict::Fail(_) | Verdict::Baking | Verdict::Lacks(_) | Verdict::Finishing | Verdict::Pass => verdict.to_string(),
     }
 }
 
@@ -438,6 +458,7 @@ impl fmt::Display for Verdict {
             Self::Lacks(Lack::Success) => "too few devices have succeeded",
             Self::Lacks(Lack::Approvals) => "waits for approvals",
             Self::Lacks(Lack::Devices) => "no known devices",
+            Self::Finishing => "passes when its devices have finished updating",
             Self::Pass => "passes",
         })
     }

@@ -21,6 +21,8 @@ pub enum Verdict {
     Baking,
     /// Baked without failing, but this condition is unmet.
     Lacks(Lack),
+    /// Its test has passed, and devices that are online have not finished updating.
+    Finishing,
     /// All conditions are met.
     Pass,
 }
@@ -50,7 +52,11 @@ pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, a
         BakeState::Baked if gate.adaptive && counts.known > 0 && (counts.is_growing || !counts.adaptive.is_sufficient) => {
             Verdict::Baking
         }
-        BakeState::Baked => lack(gate, counts, approvals).map_or(Verdict::Pass, Verdict::Lacks),
+        BakeState::Baked => match lack(gate, counts, approvals) {
+            Some(lack) => Verdict::Lacks(lack),
+            None if counts.unfinished > 0 => Verdict::Finishing,
+            None => Verdict::Pass,
+        },
     }
 }
 

@@ -36,7 +36,9 @@ pub(crate) struct GateCounts {
     pub(crate) known: u64,
     /// Of these, active devices without an offer that a hold, a closed window or an override keeps from the release.
     pub(crate) blocked: u64,
-    /// Of these, devices that the stage admits.
+    /// Of these, devices that the stage waits for. A held or pinned one is left to the pacing after the last gate, if there is any.
+    pub(crate) blocked_awaited: u64,
+    /// Of those, devices that the stage admits.
     pub(crate) blocked_admitted: u64,
     /// Of the blocked devices, those that only a revert can free.
     pub(crate) stranded: u64,
@@ -44,6 +46,8 @@ pub(crate) struct GateCounts {
     pub(crate) awaits_blocked: bool,
     /// Admitted devices that still have to report an outcome in this stage.
     pub(crate) awaited: u64,
+    /// Online devices that are updating, or queued for an update slot. Counted only if their order matters.
+    pub(crate) unfinished: u64,
     /// Whether devices on the release crash and restart more than similar devices.
     pub(crate) is_worse: bool,
     /// Whether devices that were offered the release go silent more often than similar devices.

@@ -98,7 +98,7 @@ pub(crate) fn held(
             _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
             // The rollout has been held, and is growing again.
             _ if is_resuming(view, &counts) => false,
-            Verdict::Fail(_) | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
+            Verdict::Fail(_) | Verdict::Finishing | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
             Verdict::Lacks(Lack::Sample | Lack::Success | Lack::Devices) => is_quiet || counts.awaited == 0,
             Verdict::Unsettled => is_quiet || is_empty || counts.adaptive.is_stalled,
             Verdict::Baking => counts.adaptive.is_stalled || (is_quiet && target.bake_ends_at().is_some_and(|at| at <= now)),

@@ -109,7 +109,7 @@ impl GateTarget<'_> {
             Verdict::Fail(failure) => Some(fail(domain, failure)),
             _ if self.gate.manual => None,
             Verdict::Unsettled => self.settle(view, counts, now),
-            Verdict::Baking => None,
+            Verdict::Baking | Verdict::Finishing => None,
             Verdict::Lacks(lack) => self.doubt(lack),
             Verdict::Pass => Some(StepAction::Pass { domain, evidence: Evidence::default() }),
         }

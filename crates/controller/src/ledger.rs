@@ -10,7 +10,7 @@ mod leases;
 mod rules;
 mod summary;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Catalog, DeviceKey, Held, Stage, Timestamp};
 
@@ -62,6 +62,8 @@ pub(crate) struct Summary {
     pub(crate) counts: StageCounts,
     /// The devices by standing, under an adaptive gate.
     pub(crate) population: Population,
+    /// The attributes that slice it, besides the model and the board.
+    pub(crate) sliced_by: BTreeSet<String>,
     /// The active targets that need an offer. Until the last stage has passed, only the blocked ones.
     pub(crate) unstarted: Population,
     /// Under a gate that learns, the targets that lost their slot, and have not been seen since the stage opened.
@@ -123,6 +125,21 @@ pub(crate) struct Candidate<'a> {
     pub(crate) traits: [Option<&'a str>; TRAITS_MAX],
     /// Whether it has checked since an adaptive stage opened.
     pub(crate) is_present: bool,
+    pub(crate) claim: Claim,
+}
+
+/// What a device needs after the last gate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Claim {
+    /// Nothing: it has a slot, or its board is open.
+    #[default]
+    None,
+    /// To keep its slot of a completed rollout, because it has not finished.
+    Keep,
+    /// A slot, to be offered the release.
+    First,
+    /// A slot, to finish or repeat an installation that it began without one.
+    Again,
 }
 
 impl Ledger {
@@ -263,7 +280,7 @@ impl Ledger {
 
     fn candidate<'a>(&'a self, key: &'a DeviceKey, is_new: bool, details: &Details) -> Candidate<'a> {
         let (slices, traits) = (details.slices.resolve(&self.labels), self.labels.texts(&details.traits));
-        Candidate { key, is_new, slices, traits, is_present: details.is_present }
+        Candidate { key, is_new, slices, traits, is_present: details.is_present, claim: details.claim }
     }
 
     /// When a step may next become due without a new report.

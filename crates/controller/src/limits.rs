@@ -12,6 +12,12 @@ pub const STEP_BYTES_MAX: usize = 256 * 1024;
 pub const ROSTER_KEYS_MAX: usize = tidegate_model::limits::DEVICE_KEYS_MAX;
 /// Holds or failures that one command writes. The rest follows in further commands.
 pub const STEP_OBJECTS_MAX: usize = 1_000;
+/// A completed rollout keeps up to this many slots that no device needs. Beyond that, they are deleted.
+pub const UNTRIMMED_SLOTS_MAX: usize = 64;
+/// Boards that one step opens. The rest follows in further steps.
+pub const STEP_BOARDS_MAX: usize = 128;
+/// Devices that have missed an update slot, and for which a stage no longer waits. It does wait for further ones.
+pub const MISSED_TURNS_MAX: usize = 2_000;
 /// Commands of one round; what else is due follows in the next round.
 pub const COMMANDS_MAX: usize = 1_024;
 /// Probability that a sequential test stops a release that fails at the tolerated rate.

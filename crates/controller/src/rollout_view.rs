@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use tidegate_model::{
     Catalog, Command, ControllerStep, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction, Stored,
-    Timestamp, continuous, pacing, policy_of, waitlist,
+    Timestamp, continuous, late_pacing, pacing, policy_of, waitlist,
 };
 
 /// A release with its effective policy.
@@ -41,8 +41,11 @@ impl<'a> RolloutView<'a> {
     pub fn stage(&self) -> Option<&Stage> {
         let stage = self.policy.stages.get(self.index())?;
         let opened = self.opened.get_or_init(|| {
-            let exposure = pacing::current_exposure(self.release(), &self.policy).filter(|it| **it != stage.exposure)?;
-            Some(Box::new(Stage { exposure: exposure.clone(), ..stage.clone() }))
+            let exposure = match self.rollout().late_pacing {
+                Some(_) => late_pacing::exposure(stage),
+                None => pacing::current_exposure(self.release(), &self.policy)?.clone(),
+            };
+            (exposure != stage.exposure).then(|| Box::new(Stage { exposure, ..stage.clone() }))
         });
         Some(opened.as_deref().unwrap_or(stage))
     }
@@ -59,6 +62,17 @@ impl<'a> RolloutView<'a> {
     /// When the current stage opened, shifted by the pauses and freezes since.
     pub(crate) fn opened_at(&self) -> Option<Timestamp> {
         self.rollout().stage_opened_at.map(|at| at.plus(self.rollout().stage_paused))
+    }
+
+    /// When the completed rollout last got a new waitlist. The checks that its gate needs are logged from then on.
+    pub(crate) fn listed_at(&self) -> Option<Timestamp> {
+        self.rollout().late_pacing?.listed_at
+    }
+
+    /// Whether the targets of the current stage stay paced after the last gate.
+    pub(crate) fn paces_late(&self) -> bool {
+        late_pacing::is_part_of(&self.policy)
+            && self.stage().zip(self.policy.stages.last()).is_some_and(|(own, last)| own.selector == last.selector)
     }
 
     /// Whether any of its stages has a gate.

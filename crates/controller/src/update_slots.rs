@@ -85,6 +85,11 @@ impl UpdateSlots {
         commands
     }
 
+    /// The devices of the release's cohort that did not use their last slot.
+    pub(crate) fn missed_turns(&self, release: &Release) -> impl Iterator<Item = &DeviceKey> {
+        self.cohorts.get(&hold_id(&release.product, &release.cohort)).into_iter().flat_map(|slots| slots.missed.keys())
+    }
+
     /// When a slot may become free without a new report.
     pub(crate) fn next_due(&self, now: Timestamp) -> Option<Timestamp> {
         self.cohorts.values().filter_map(|slots| slots.next_due).filter(|at| *at > now).min()

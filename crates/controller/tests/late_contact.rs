@@ -237,9 +237,10 @@ fn the_status_of_a_completed_release_names_a_first_failure() {
 fn a_release_with_a_waitlist_is_paused_once_it_has_cut_off_the_devices_that_need_no_slot() {
     for (new, is_paused) in [(3, false), (8, true)] {
         let mut fleet =
-            Fleet { is_cut: |device, secs| (2..60).contains(&device) && secs > 0, ..Fleet::continuous(60) }.introduced();
+            Fleet { is_cut: |device, secs| (40..200).contains(&device) && secs > 0, ..Fleet::continuous(200) }.introduced();
         fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-        assert_eq!(fleet.runner.release("r1").rollout.dismissed.len(), 58);
+        let rollout = &fleet.runner.release("r1").rollout;
+        assert_eq!((rollout.dismissed.len(), rollout.open_boards.len()), (160, 1));
         fleet.size += new;
         fleet.play(8, |_| IS_CUT_OFF);
         if is_paused {

@@ -126,6 +126,30 @@ fn usual_failures_raise_the_tolerance_up_to_a_limit() {
 }
 
 #[test]
+fn lab_devices_with_many_attributes_hide_no_slice() {
+    let is_rare = |device: usize| device.is_multiple_of(30);
+    // Each has its own names, or all share theirs.
+    for (lab_devices, shares_names) in [(1, false), (6, false), (12, true)] {
+        let mut fleet = Fleet { runner: Runner::new(), release: "r1", updated: BTreeSet::new(), tried: BTreeSet::new() };
+        for (device, boot) in (DEVICES..DEVICES + lab_devices).flat_map(|device| [(device, 0), (device, 1)]) {
+            let owner = if shares_names { 0 } else { device };
+            let names = Vec::from_iter((0..60).map(|number| format!("veth{owner}_{boot}_{number}")));
+            let value = if device % 2 == 0 { "up" } else { "down" };
+            fleet.checks(device, "r0", None, &Vec::from_iter(names.iter().map(|name| (name.as_str(), value))));
+        }
+        for device in 0..DEVICES {
+            let carrier = if is_rare(device) { "rare" } else { ["one", "other"][device % 2] };
+            fleet.checks(device, "r0", None, &[("carrier", carrier)]);
+        }
+        let status = fleet.deploy("r1", true, PUBLISH).status();
+        assert!(status.contains("slices with their own canaries: by carrier, previous release"), "{lab_devices}: {status}");
+        fleet.play(is_rare, |_, _| {});
+        let harmed = fleet.tried.iter().filter(|device| is_rare(**device)).count();
+        assert!(harmed <= 10 && fleet.status().contains("carrier rare: "), "{lab_devices}: {harmed}, {}", fleet.status());
+    }
+}
+
+#[test]
 fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_named() {
     let is_rare = |device: usize| device.is_multiple_of(30);
     let by_carrier = Fleet::new(|device| vec![("carrier", if is_rare(device) { "rare" } else { "large" })]);

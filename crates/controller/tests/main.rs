@@ -18,6 +18,7 @@ mod incremental;
 mod inference;
 mod judge;
 mod late_contact;
+mod late_pacing;
 mod learning;
 mod life;
 mod missing_files;

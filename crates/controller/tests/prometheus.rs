@@ -164,3 +164,13 @@ fn tools_without_prometheus_take_the_query_to_hold() {
     runner.controller = Controller::offline();
     runner.at(2 * HOUR).expect("r1", "Completed all -");
 }
+
+#[test]
+fn the_query_runs_again_for_a_device_that_appears_after_completion() {
+    for (value, offers) in [(0.0, 2), (0.5, 0)] {
+        let mut runner = with_fleet(with_query(crate::continuous::continuous("r1", |_| {})), 3);
+        play_with(&mut runner, 0..3, 8 * 60, &values(&[0.0]));
+        runner.expect("r1", "Completed all -").sees(3..5, &[]);
+        assert_eq!(play_with(&mut runner, 3..5, 60, &values(&[value])).len(), offers);
+    }
+}

@@ -6,10 +6,12 @@ use tidegate_fleet::EventKind::{Installing, Running, Succeeded};
 use tidegate_fleet::{CheckTiming, Sighting};
 use tidegate_model::update_slots::{QUEUED_ATTRIBUTE, hold_id, holders};
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
-use tidegate_model::{Command, HoldKind, HoldScope, MaxUnavailable, ObjectRef, Policy, Rollback, Selector, Span, Spec, Verb};
+use tidegate_model::{
+    Command, Exposure, Gate, HoldKind, HoldScope, MaxUnavailable, ObjectRef, Policy, Rollback, Selector, Span, Spec, Stage, Verb,
+};
 
 use crate::adaptive::built_in;
-use crate::support::{HOUR, Runner, cohort_id, hold, key, of_env, os, release_id};
+use crate::support::{HOUR, Runner, cohort_id, domains, hold, key, of_env, os, release_id, stage, staged};
 
 fn limited(limit: Option<&str>) -> Policy {
     let mut policy = built_in();
@@ -50,6 +52,37 @@ fn slots(runner: &mut Runner) -> String {
     runner.settle();
     let all = holders(runner.state.catalog(), &hold_id(&os(), &cohort_id("stable")));
     Vec::from_iter(all.into_iter().flatten().map(ToString::to_string)).join(" ")
+}
+
+/// Four devices are queued in the domain `east`, whose gate needs only one of them.
+fn in_regions() -> Runner {
+    let max_unavailable = Some(MaxUnavailable::parse("1").unwrap());
+    let gate = Gate { bake: Span::from_secs(10), min_sample: 1, max_unavailable, ..Gate::default() };
+    let regions = Stage { domains: domains(&["east", "west"], 1), ..stage("regions", Exposure::All, Some(gate)) };
+    let mut runner = Runner::with(staged("r1", vec![regions]));
+    runner.sees(0..4, &[("fd", "east"), (QUEUED_ATTRIBUTE, "stable")]).sees(4..8, &[("fd", "west")]);
+    runner
+}
+
+fn updates_in_east(runner: &mut Runner, device: usize, from: u64) {
+    runner.at(from).offers(device..device + 1, &[("fd", "east")], Some("r1")).reports(device, "r1", Installing, "");
+    assert_ne!(runner.at(from + 30).cells("r1"), "east:Passed west:Open", "d{device} is still installing");
+    runner.reports(device, "r1", Succeeded, "");
+}
+
+#[test]
+fn a_domain_passes_when_its_last_queued_device_has_finished() {
+    let mut runner = in_regions();
+    (0..4).for_each(|device| updates_in_east(&mut runner, device, 30 * device as u64));
+    assert_eq!(runner.cells("r1"), "east:Passed west:Open");
+}
+
+#[test]
+fn a_domain_does_not_wait_for_a_queued_device_that_has_missed_its_turn() {
+    let mut runner = in_regions();
+    (0..3).for_each(|device| updates_in_east(&mut runner, device, 30 * device as u64));
+    assert_eq!(runner.cells("r1"), "east:Settled west:Closed");
+    assert_eq!(runner.at(HOUR).cells("r1"), "east:Passed west:Open");
 }
 
 #[test]

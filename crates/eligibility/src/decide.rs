@@ -229,6 +229,7 @@ fn in_product<'s>(
     tracer: &mut Tracer<'_, 's>,
 ) -> Answer<'s> {
     let owned = OnceCell::new();
+    let premises = Premises { is_unpaced: premises.is_unpaced || matches!(query, Query::Release(_)), ..premises };
     let context = Context::new(view, product, request, premises, now, &owned);
     if let Some(reason) = context.refusal {
         return reason.into();

@@ -31,8 +31,7 @@ impl Seen {
         }
         match self.report.as_deref().and_then(Report::name).or_else(|| self.facts.attribute(VERSION_ATTRIBUTE)) {
             None => Software::Unreported,
-            // The agent and Omaha clients ask for a first installation with these.
-            Some("0" | "0.0.0" | "0.0.0.0") => Software::Nothing,
+            Some(name) if tidegate_model::is_nothing_installed(name) => Software::Nothing,
             Some(name) => Software::Unknown(name),
         }
     }

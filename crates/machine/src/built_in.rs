@@ -1,5 +1,7 @@
 //! The policies that apply where nobody has written one. Replaying the log depends on their values.
 
+pub use tidegate_model::late_pacing::CANARIES;
+use tidegate_model::late_pacing::SLOTS_PER_PROOF;
 use tidegate_model::{
     DefaultPolicy, Exposure, Gate, OnGateFail, Ppm, Product, Proven, Ramp, SequentialTest, Span, Stage, Updater,
 };
@@ -8,8 +10,6 @@ use tidegate_model::{
 pub const DEFAULT_BAKE: Span = Span::from_secs(15 * 60);
 /// The interval of the time-based policy, unless the operator sets one. Desktop apps usually check once a day.
 pub const DEFAULT_INTERVAL: Span = Span::from_days(1);
-/// The devices that try a release before any has proven it.
-pub const CANARIES: u32 = 10;
 /// The only ramp that a Sparkle feed can express has seven groups.
 pub const GROUPS: u32 = 7;
 /// The failure rate at which a release may pass.
@@ -42,7 +42,7 @@ pub fn can_report(product: &Product) -> bool {
 /// A roster that grows with the number of healthy devices. Its second stage paces the devices that come late.
 #[must_use]
 pub fn gated(bake: Span) -> DefaultPolicy {
-    let exposure = Exposure::Proven(Proven { first: CANARIES, factor: 3, soak: bake });
+    let exposure = Exposure::Proven(Proven { first: CANARIES, factor: SLOTS_PER_PROOF, soak: bake });
     let stage =
         |name: &str| Stage { name: name.to_owned(), exposure: exposure.clone(), gate: Some(gate(bake)), ..Stage::everybody() };
     with_stages(vec![stage("canary"), stage("everybody")])

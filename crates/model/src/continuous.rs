@@ -38,7 +38,7 @@ pub fn latest<'c>(catalog: &'c Catalog, release: &'c Release) -> &'c Release {
 /// Whether device reports can still stop the release.
 #[must_use]
 pub fn is_monitored(catalog: &Catalog, release: &Release) -> bool {
-    waitlist::is_watched(catalog, release) || is_on(catalog, release)
+    waitlist::is_watched(catalog, release) || is_on(catalog, release) || crate::late_pacing::is_in_force(&release.rollout)
 }
 
 /// Whether the rollout is in progress, and all its gates are continuous.

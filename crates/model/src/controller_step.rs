@@ -85,6 +85,15 @@ pub enum StepAction {
     Dismiss(BTreeSet<DeviceKey>),
     /// The rollout cannot progress, or (`None`) progresses again.
     SetHeld(Option<Held>),
+    /// These boards have proven the release, so their devices need no slot after the last gate.
+    OpenBoards(BTreeSet<String>),
+    /// The roster is full, so no device needs a slot any more.
+    EndPacing,
+    /// Deletes the slots of a completed rollout whose devices have finished, or whose board is open.
+    TrimRoster {
+        /// The devices that still need theirs.
+        keep: BTreeSet<DeviceKey>,
+    },
 }
 
 impl StepAction {
@@ -106,6 +115,9 @@ impl StepAction {
             Self::Dismiss(_) => "dismiss",
             Self::SetHeld(Some(_)) => "mark held",
             Self::SetHeld(None) => "clear held",
+            Self::OpenBoards(_) => "open boards",
+            Self::EndPacing => "end pacing",
+            Self::TrimRoster { .. } => "trim the roster",
         }
     }
 }

@@ -37,6 +37,7 @@ pub mod ids;
 pub mod invalid;
 mod joining;
 pub mod kind;
+pub mod late_pacing;
 pub mod limits;
 mod manifest;
 pub mod metrics;
@@ -103,6 +104,7 @@ pub use ids::{
 pub use invalid::Invalid;
 pub use joining::JoinRole;
 pub use kind::{ObjectBody, ObjectSpec};
+pub use late_pacing::LatePacing;
 pub use manifest::{AppliedFields, Manager, Manifest, OnCreate};
 pub use object::{Document, Object, Spec, Stored, StoredBody};
 pub use operation::{Operation, OperationStatus};
@@ -126,4 +128,4 @@ pub use trust::{
     PublicKey, Repository, SignedTargets, TokenGrant, TokenTerms, TrustChange, TrustTable, target_id,
 };
 pub use updater::Updater;
-pub use version::{DottedVersion, Scheme, Version, VersionRequirement, VersionScheme, VersionText};
+pub use version::{DottedVersion, Scheme, Version, VersionRequirement, VersionScheme, VersionText, is_nothing_installed};

@@ -73,3 +73,5 @@ pub const FORGOTTEN_DEVICES_MAX: usize = 1_000;
 pub const ERASURES_MAX: usize = 1_000_000;
 /// Products in the scope of a token.
 pub const SCOPE_PRODUCTS_MAX: usize = 256;
+/// Open boards of one rollout. The devices of further boards keep needing slots.
+pub const OPEN_BOARDS_MAX: usize = 1_024;

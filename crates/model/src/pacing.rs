@@ -1,6 +1,6 @@
 //! Stages that admit devices at the pace at which others prove the release.
 
-use crate::{Exposure, Policy, Release, Stage, StageState};
+use crate::{Exposure, Policy, Ppm, Release, Stage, StageState};
 
 /// The exposure with which the current stage admits devices. A stage that [continues](continues_pace) the previous one has
 /// nothing left to pace once that admits all devices, except for a [carried](carries_waitlist) waitlist after the last stage.
@@ -47,4 +47,12 @@ pub fn is_paced(stage: &Stage) -> bool {
 #[must_use]
 pub fn samples_all_targets(stage: &Stage) -> bool {
     is_paced(stage) || stage.tops_up_share()
+}
+
+/// The share that limits the paced stage at `index`: that of the next stage for the same targets that is not paced itself.
+#[must_use]
+pub fn ceiling(policy: &Policy, index: usize) -> Option<Ppm> {
+    let stage = policy.stages.get(index).filter(|stage| is_paced(stage))?;
+    let next = policy.stages[index..].iter().take_while(|it| it.selector == stage.selector).find(|it| !is_paced(it))?;
+    if let Exposure::Percent { share, .. } = next.exposure { Some(share).filter(|share| *share != Ppm::EVERYBODY) } else { None }
 }

@@ -28,7 +28,8 @@ impl Tracking {
             return None;
         }
         let stages = &catalog.policies().get(&release.id)?.body.stages;
-        let stage = stages.get(rollout.stage_index as usize).filter(|stage| stage.reassigns_slots())?;
+        let stage =
+            stages.get(rollout.stage_index as usize).filter(|stage| stage.reassigns_slots() || rollout.late_pacing.is_some())?;
         let interval = Span::from_millis(stage.period().map_or(u64::MAX, |period| period.as_millis() / 2));
         Some(Self { since: rollout.stage_opened_at?.plus(rollout.stage_paused), interval })
     }

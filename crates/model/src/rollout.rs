@@ -7,6 +7,7 @@ use crate::evidence::Evidence;
 use crate::exposure::Exposure;
 use crate::held::Held;
 use crate::ids::{DeviceKey, Principal, ReleaseId};
+use crate::late_pacing::LatePacing;
 use crate::named_enum;
 use crate::position::{Ppm, Salt};
 use crate::time::{Span, Timestamp};
@@ -73,6 +74,10 @@ pub struct Rollout {
     pub evidence: Evidence,
     /// Why it cannot progress, with the numbers of the moment at which it became held.
     pub held: Option<Held>,
+    /// Set while it [goes on pacing](crate::late_pacing) after its last gate.
+    pub late_pacing: Option<LatePacing>,
+    /// The boards that have proven the release, so that their devices need no slot after the last gate.
+    pub open_boards: BTreeSet<String>,
 }
 
 named_enum! {
@@ -210,6 +215,8 @@ impl Rollout {
             dismissed: imbl::OrdSet::new(),
             evidence: Evidence::default(),
             held: None,
+            late_pacing: None,
+            open_boards: BTreeSet::new(),
         }
     }
 

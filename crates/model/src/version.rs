@@ -194,6 +194,12 @@ impl PartialEq for Version {
     }
 }
 
+/// Whether a device that reports this version has no software. The agent and Omaha clients ask for a first installation with these.
+#[must_use]
+pub fn is_nothing_installed(version: &str) -> bool {
+    matches!(version, "0" | "0.0.0" | "0.0.0.0")
+}
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {

@@ -1,14 +1,21 @@
-//! The waitlist: targets that were offline or blocked when the last gate passed, and are more than the proven devices have earned
-//! slots for. They need a slot even after completion, while all other devices are offered the release.
+//! The waitlist: targets that have not begun after the last gate, and are more than the proven devices have earned slots for. They wait
+//! for a slot even after completion.
 //!
-//! It is stored as the rollout's `dismissed` devices, and applies for as long as the rollout's exposure stays `proven`. If the release
-//! is widened, the list is [carried](pacing::carries_waitlist) through the added stages, and becomes part of their waitlist.
+//! It is stored as the rollout's `dismissed` devices. It takes those that [need a slot](crate::late_pacing) and, for as long as the
+//! rollout's exposure stays `proven`, any others that were offline or blocked. If the release is widened, the list is [carried](pacing::carries_waitlist) through the added stages, and becomes part of their waitlist.
 
 use crate::{Catalog, DeviceKey, Exposure, Policy, Release, RolloutState, StageState, pacing};
 
 /// Whether the rollout still paces targets although its last stage has passed. Its waitlist may be empty.
 #[must_use]
 pub fn is_open(release: &Release, policy: &Policy) -> bool {
+    release.rollout.late_pacing.is_some() && release.rollout.state != RolloutState::RolledBack
+        || takes_any_target(release, policy)
+}
+
+/// Whether the last stage has passed and its exposure stays `proven`, so that the list also takes devices of an open board.
+#[must_use]
+pub fn takes_any_target(release: &Release, policy: &Policy) -> bool {
     let rollout = &release.rollout;
     rollout.stage_state == StageState::Passed
         && rollout.state != RolloutState::RolledBack

@@ -232,6 +232,9 @@ fn of_transition(before: &Catalog, id: &ReleaseId, verb: &Verb) -> Vec<Option<Su
     match verb {
         Verb::Publish { .. } => vec![Some(Subject::Published(id.clone()))],
         Verb::Withdraw { revert_to: Some(_), .. } => vec![Some(Subject::Reverted(id.clone()))],
+        Verb::Advance { domain: None } if before.releases().get(id).is_some_and(|it| it.body.rollout.late_pacing.is_some()) => {
+            vec![Some(Subject::Warned(Warning::PacingEnded(id.clone()))), hold()]
+        }
         Verb::Advance { domain: None } => {
             let last = (left() == 1).then(|| Subject::SkippedLast(id.clone()));
             vec![Some(Subject::Advanced(id.clone())), hold(), skipped_gate(before, id), last]

@@ -81,6 +81,9 @@ impl Reach {
             RolloutState::Completed if tidegate_model::waitlist::of(release, &policy).is_some() => {
                 format!("offered to the devices in cohort {}, and in steps to those on its waitlist", release.cohort)
             }
+            RolloutState::Completed if tidegate_model::late_pacing::is_in_force(&release.rollout) => {
+                format!("offered to the devices in cohort {}, and in steps to new ones: the rollout is completed", release.cohort)
+            }
             // Possible right after a transition, through a concurrent write, a gate or auto-completion.
             RolloutState::Completed => format!("offered to all devices in cohort {}: the rollout is completed", release.cohort),
             RolloutState::Paused => "not offered: the rollout is paused".to_owned(),

@@ -366,6 +366,35 @@ fn dismissals_and_held_rollouts_are_read() {
 }
 
 #[test]
+fn the_pacing_after_the_last_gate_and_a_typed_hold_are_read() {
+    use tidegate_model::{LatePacing, ReleaseId, Rollout, Signal, Timestamp};
+    let held =
+        Held { signal: Signal::ProvenContact, slice: Some("model corgi".to_owned()), ..Held::new(HeldCause::NoReports, "lost") };
+    let pacing = LatePacing {
+        since: Timestamp::from_secs(100),
+        listed_at: Some(Timestamp::from_secs(200)),
+        is_replaced: true,
+        trimmed: 7,
+    };
+    let open_boards = std::collections::BTreeSet::from([String::new(), "pi4".to_owned()]);
+    let rollout =
+        Rollout { held: Some(held.clone()), late_pacing: Some(pacing), open_boards: open_boards.clone(), ..Rollout::draft() };
+    let messages = frozen("late-pacing-v1", || vec![wire::Rollout::from(&rollout).encode_to_vec()]);
+    assert_eq!(Rollout::try_from(wire::Rollout::decode(messages[0].as_slice()).unwrap()), Ok(rollout));
+
+    let steps = [
+        StepAction::OpenBoards(open_boards),
+        StepAction::EndPacing,
+        StepAction::TrimRoster { keep: [tidegate_model::DeviceKey::new("d1").unwrap()].into() },
+        StepAction::SetHeld(Some(held)),
+    ];
+    let steps = steps.map(|step| ControllerStep { release: ReleaseId::new("r1").unwrap(), expected_version: 3, step });
+    let messages = frozen("late-pacing-steps-v1", || steps.iter().map(|step| wire::Steer::from(step).encode_to_vec()).collect());
+    let read = messages.iter().map(|bytes| ControllerStep::try_from(wire::Steer::decode(bytes.as_slice()).unwrap()).unwrap());
+    assert_eq!(Vec::from_iter(read), steps);
+}
+
+#[test]
 fn the_held_cause_of_refused_reports_is_read() {
     let held = Held::new(HeldCause::ReportsRefused, "full");
     let messages = frozen("reports-refused-v1", || vec![wire::Held::from(&held).encode_to_vec()]);

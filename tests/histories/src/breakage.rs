@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::device::{Device, Offer, Response};
-use crate::history::{Ring, Tick};
+use crate::history::{Quality, Ring, Tick};
 use crate::journal::Journal;
 use crate::oracle::{FIRST, PER_PROVEN, Property, Status, Verdict};
 
@@ -22,6 +22,8 @@ struct Installations {
     tried: BTreeSet<usize>,
     /// When each device first broke, and what it was like before.
     broken: BTreeMap<usize, (Tick, Device)>,
+    /// Whether any broke without reporting it.
+    has_silent: bool,
 }
 
 impl Breakage {
@@ -32,11 +34,12 @@ impl Breakage {
         }
     }
 
-    pub fn note_installation(&mut self, device: &Device, offer: &Offer, breaks: bool, now: Tick) {
+    pub fn note_installation(&mut self, device: &Device, offer: &Offer, quality: Quality, now: Tick) {
         let Some(release) = offer.release.clone().filter(|_| !offer.is_revert) else { return };
         let installations = self.releases.entry(release).or_default();
         installations.tried.insert(device.index);
-        if breaks {
+        if quality.breaks_visibly(device.index) {
+            installations.has_silent |= !matches!(quality, Quality::RollsBack | Quality::BreaksService);
             installations.broken.entry(device.index).or_insert_with(|| (now, device.clone()));
         }
     }
@@ -48,7 +51,13 @@ impl Breakage {
             let mut evident = installations.broken.values().filter(is_evident);
             let newcomer = Device { key: "newcomer".to_owned(), ..evident.next()?.1.clone() };
             let (broken, tried) = (1 + evident.count(), installations.tried.len());
-            (broken >= BROKEN_MIN && 2 * broken > tried).then(|| Suspect { release: release.clone(), newcomer, broken, tried })
+            (broken >= BROKEN_MIN && 2 * broken > tried).then(|| Suspect {
+                release: release.clone(),
+                newcomer,
+                broken,
+                tried,
+                has_silent: installations.has_silent,
+            })
         };
         self.releases.iter().filter_map(suspect).collect()
     }
@@ -60,14 +69,16 @@ pub struct Suspect {
     pub newcomer: Device,
     broken: usize,
     tried: usize,
+    has_silent: bool,
 }
 
 impl Suspect {
-    /// The devices of a waitlist only hold a release, because their harm is within its pace.
+    /// The silent devices of a waitlist only hold a release, because their harm is within its pace.
     pub fn judge(&self, response: &Response, status: &Status) -> Verdict {
         let Self { release, broken, tried, .. } = self;
         let is_offered = response.offer().is_some_and(|offer| offer.release.as_ref() == Some(release) && !offer.is_revert);
-        let is_paced = status.text.contains("WAITLIST") && *broken < BROKEN_MIN + FIRST + PER_PROVEN * (tried - broken);
+        let is_paced =
+            self.has_silent && status.text.contains("WAITLIST") && *broken < BROKEN_MIN + FIRST + PER_PROVEN * (tried - broken);
         Property::LateFailures.require(!is_offered || is_paced, || {
             format!("{release} has broken {broken} of {tried} devices, a new one gets it, and its status is: {}", status.text)
         })

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_controller::{Controller, Outage, Series, plan_pruning};
-use tidegate_eligibility::{Decision, Reason, Request, Snapshot, Stamp, compile};
+use tidegate_eligibility::{Decision, Premises, Query, Reason, Request, Snapshot, Stamp, compile};
 use tidegate_fleet::{CheckTiming, Event, EventKind, FleetState, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State, retention, rollback};
@@ -52,6 +52,8 @@ struct Server<'a> {
     monitoring_age: Duration,
     /// Whether it answers as if the device had an update slot.
     ignores_slots: bool,
+    /// Whether it answers as if the cluster had heard from the device, and had given it a slot after the last gate.
+    ignores_late_pacing: bool,
 }
 
 pub fn time_of(tick: Tick) -> Timestamp {
@@ -162,6 +164,7 @@ impl Cluster {
             staleness: age(edge.map(|(_, since)| *since), Fault::EdgeNeverExpires),
             monitoring_age: age(self.refusing_since, Fault::OffersWhileBlind),
             ignores_slots: self.fault == Some(Fault::NoUpdateSlots),
+            ignores_late_pacing: self.fault == Some(Fault::PacingEndsAtCompletion),
         };
         let (response, is_recorded) = (server.respond(device, self.now), edge.is_none() && self.refusing_since.is_none());
         if is_recorded && (response.offer().is_some() || !self.is_suppressed(device) || matches!(response, Response::Queued(_))) {
@@ -172,7 +175,8 @@ impl Cluster {
 
     /// What a healthy node would answer once it is the device's turn. Nothing is recorded.
     pub fn probe(&self, device: &Device) -> Response {
-        let response = Server::healthy(&self.snapshot).respond(device, self.now);
+        let is_new = self.fleet_state.device(&product(), &DeviceKey::new(&device.key).expect("it is a key")).is_none();
+        let response = Server { ignores_late_pacing: is_new, ..Server::healthy(&self.snapshot) }.respond(device, self.now);
         let is_copy = |release: &Option<String>| release.as_ref().is_some_and(|id| id.contains('@'));
         let follows_split = |offer: &Offer| offer.is_revert && is_copy(&offer.release) && !is_copy(&device.installed_from);
         let cohort = |id: &Option<String>| Some(&self.state.catalog().releases().get(id.as_deref()?)?.body.cohort);
@@ -358,7 +362,13 @@ impl Cluster {
 
 impl<'a> Server<'a> {
     fn healthy(snapshot: &'a Snapshot) -> Self {
-        Self { snapshot, staleness: Duration::ZERO, monitoring_age: Duration::ZERO, ignores_slots: true }
+        Self {
+            snapshot,
+            staleness: Duration::ZERO,
+            monitoring_age: Duration::ZERO,
+            ignores_slots: true,
+            ignores_late_pacing: false,
+        }
     }
 
     fn respond(&self, device: &Device, now: Timestamp) -> Response {
@@ -372,14 +382,27 @@ impl<'a> Server<'a> {
             ..Request::default()
         };
         let decided = tidegate_check::decide(self, &request, now, false);
-        if let Some(cohort) = decided.queued_in() {
-            let Decision { target, reason, .. } = tidegate_eligibility::decide(self.snapshot, &request, now);
-            let offer = target.filter(|_| self.ignores_slots).map(|target| Offer {
+        let with_slots = || {
+            let premises = Premises { is_unpaced: self.ignores_late_pacing, ..Premises::default() };
+            let decision = tidegate_eligibility::decide_under(self.snapshot, &request, Query::Update, premises, now);
+            let Decision { target, reason, .. } = decision;
+            target.filter(|_| decision.is_offer()).map(|target| Offer {
                 version: Version::parse(target.version.expect("all releases have a version").as_str()),
                 release: target.release.map(ToString::to_string),
                 is_revert: reason == Reason::OfferRevert,
-            });
+            })
+        };
+        if let Some(cohort) = decided.queued_in() {
+            let offer = self.ignores_slots.then(with_slots).flatten();
             return offer.map_or_else(|| Response::Queued(cohort.to_string()), Response::Offer);
+        }
+        let is_healthy = self.staleness + self.monitoring_age == Duration::ZERO;
+        let has_update_slot = |offer: &Offer| {
+            self.ignores_slots
+                || offer.release.as_ref().is_none_or(|id| self.snapshot.awaited_slot(&request, &release_id(id)).is_none())
+        };
+        if let Some(offer) = (self.ignores_late_pacing && is_healthy).then(with_slots).flatten().filter(has_update_slot) {
+            return Response::Offer(offer);
         }
         let response = decided.response("node", None, |_| TICK_SECS).expect("the product exists");
         match response.version.filter(|_| response.eligible) {

@@ -1,6 +1,6 @@
 //! Faults that are planted between the parts of the product, to show that each property can fail.
 
-use tidegate_model::{Catalog, Command, ControllerStep, Evidence, StageState, StepAction};
+use tidegate_model::{Catalog, Command, ControllerStep, StageState, StepAction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Fault {
@@ -30,8 +30,10 @@ pub enum Fault {
     MetricsAreLost,
     /// The controller never reassigns the slot of an absent device
     SlotsNeverExpire,
-    /// The controller puts no device on a waitlist
+    /// The first device that returns to a waitlist ends it for all
     NoWaitlist,
+    /// A release whose last gate has passed is offered to every new device
+    PacingEndsAtCompletion,
     /// The controller fails no gate of a completed release
     GateEndsAtCompletion,
     /// The status of a disabled release says that it is offered
@@ -47,13 +49,15 @@ impl Fault {
         due.retain_mut(|command| {
             let Command::ControllerStep(ControllerStep { release, step, .. }) = command else { return true };
             let rollout = &catalog.releases()[&*release].body.rollout;
-            if !matches!(step, StepAction::Dismiss(_)) {
-                return !(self == Self::GateEndsAtCompletion && rollout.was_completed && matches!(step, StepAction::Fail { .. }));
+            match (self, step) {
+                (Self::GateEndsAtCompletion, StepAction::Fail { .. }) => !rollout.was_completed,
+                (Self::SlotsNeverExpire, StepAction::Dismiss(_)) => false,
+                (Self::NoWaitlist, StepAction::Admit { devices, .. }) if rollout.stage_state == StageState::Passed => {
+                    devices.extend(rollout.dismissed.iter().cloned());
+                    true
+                }
+                _ => true,
             }
-            if self == Self::NoWaitlist && rollout.stage_state == StageState::Passed && !rollout.dismissed.is_empty() {
-                *step = StepAction::Pass { domain: None, evidence: Evidence::default() };
-            }
-            self != Self::SlotsNeverExpire
         });
     }
 }

@@ -9,6 +9,8 @@ use crate::journal::{Journal, Released};
 /// The promise of the built-in policy: this many devices at first, and this many more for each proven one.
 pub const FIRST: usize = 10;
 pub const PER_PROVEN: usize = 3;
+/// With fewer proven devices, no board is open.
+const OPENING_PROOFS: usize = 32;
 /// The first devices of a release over an unproven rollout.
 const STACKED_FIRST: usize = 2;
 
@@ -101,6 +103,8 @@ pub struct Oracle {
     appeared: BTreeMap<usize, Tick>,
     /// The version of each device at its last check that the cluster could record.
     checked_with: BTreeMap<usize, Version>,
+    /// When the cluster could first record a check of each device.
+    first_checked: BTreeMap<usize, Tick>,
     /// The installations whose outcome is missing from the restored backup.
     lost_outcomes: BTreeSet<(usize, Version)>,
     /// The version that each device ran or was installing at the backup.
@@ -133,7 +137,8 @@ impl Oracle {
         }
     }
 
-    pub fn note_check(&mut self, device: &Device) {
+    pub fn note_check(&mut self, device: &Device, now: Tick) {
+        self.first_checked.entry(device.index).or_insert(now);
         self.checked_with.insert(device.index, device.runs);
     }
 
@@ -188,9 +193,11 @@ impl Oracle {
         let proofs = self.proven.get(&version).into_iter().flatten();
         let proven = proofs.filter(|(of, index)| *of == ring.name() || exposure.offered.contains(index));
         let proven = proven.map(|(_, index)| index).collect::<BTreeSet<_>>().len();
-        // A finished rollout is open to later arrivals, and so is the copy with which the cohort of an environment starts.
+        // The copy with which the cohort of an environment starts is open to all. Later arrivals are paced too, except by fixed limits,
+        // in an environment that a widening has left behind, or once enough devices have proven the release.
         let is_copy = ring == Ring::Stable && self.journal.release(id).is_none();
-        let is_late = |at: Tick| is_copy || self.appeared.get(&device.index).is_some_and(|appeared| *appeared >= at);
+        let is_open = ring == Ring::Racks || self.journal.release(id).is_some_and(|it| it.is_widened) || proven >= OPENING_PROOFS;
+        let is_late = |at: Tick| is_copy || is_open && self.appeared.get(&device.index).is_some_and(|appeared| *appeared >= at);
         if self.proven.contains_key(&version) && finished_at.is_some_and(is_late) {
             return Ok(());
         }
@@ -327,14 +334,15 @@ impl Oracle {
         Property::Agreement.require(agrees, || format!("the preview of {id} counts {previewed:?} devices, not {least} to {most}"))
     }
 
-    /// Compares a status with the responses of the same tick.
-    pub fn judge_status(&self, release: &Released, status: &Status, responses: &[(&Device, &Response)]) -> Verdict {
+    /// Compares a status with the responses of the same tick. A new device gets its slot only after its first recorded check.
+    pub fn judge_status(&self, release: &Released, status: &Status, responses: &[(&Device, &Response)], now: Tick) -> Verdict {
         let (id, text) = (&release.id, &status.text);
         let is_stopped = release.is_stopped() || self.journal.recalled.contains(&release.version);
         Property::Agreement.require(!(is_stopped && status.is_offered), || format!("{id} is stopped, but listed as on offer"))?;
         responses.iter().try_for_each(|(device, response)| {
             let agrees = match response {
                 Response::Offer(offer) => status.is_offered || offer.is_revert || offer.release.as_ref() != Some(id),
+                Response::NoUpdate if self.first_checked.get(&device.index).is_none_or(|at| *at == now) => true,
                 Response::NoUpdate => !status.is_open_to_all || self.owed_to(device).is_none_or(|owed| owed.id != *id),
                 Response::Stale | Response::Queued(_) => true,
             };

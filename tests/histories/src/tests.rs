@@ -100,6 +100,11 @@ fn canaries_that_are_lost_during_a_pause_still_hold_the_rollout() {
 }
 
 #[test]
+fn devices_that_appear_during_an_outage_are_listed_until_its_grace_period_ends() {
+    assert_passes(3_883);
+}
+
+#[test]
 fn a_hold_outlasts_a_newer_release_that_takes_its_control_group() {
     assert_passes(6_311);
 }
@@ -167,6 +172,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (39, Fault::MetricsAreLost, Property::Pacing),
         (27, Fault::SlotsNeverExpire, Property::Progress),
         (408, Fault::NoWaitlist, Property::Pacing),
+        (217, Fault::PacingEndsAtCompletion, Property::Pacing),
         (282, Fault::GateEndsAtCompletion, Property::LateFailures),
         (12, Fault::StatusIgnoresDisable, Property::Agreement),
         (1, Fault::PreviewOmitsUnregistered, Property::Agreement),

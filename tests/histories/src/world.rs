@@ -247,7 +247,7 @@ impl World<'_> {
         if response == Response::Stale {
             self.oracle.note_cut_off(device, self.now + 1);
         } else if !is_refusing {
-            self.oracle.note_check(device);
+            self.oracle.note_check(device, self.now);
         }
         responses.push((index, response.clone()));
         let Response::Offer(offer) = response else { return Ok(()) };
@@ -268,7 +268,7 @@ impl World<'_> {
     fn finish_installation(&mut self, index: usize, offer: &Offer) {
         let device = &mut self.fleet[index];
         device.life = Life::Idle;
-        self.breakage.note_installation(device, offer, self.builds[&offer.version].breaks_visibly(index), self.now);
+        self.breakage.note_installation(device, offer, self.builds[&offer.version], self.now);
         match (self.builds[&offer.version], index) {
             (quality @ (Quality::Good | Quality::LeaksMemory | Quality::Bloats | Quality::CutsOffLater), _)
             | (quality @ Quality::WorksOnBench, 0) => {
@@ -301,7 +301,8 @@ impl World<'_> {
     fn judge_statuses(&mut self, responses: &[(usize, Response)]) -> Verdict {
         let responses: Vec<_> = responses.iter().map(|(index, response)| (&self.fleet[*index], response)).collect();
         let mut releases = self.oracle.journal.releases.iter();
-        releases.try_for_each(|release| self.oracle.judge_status(release, &self.cluster.status(&release.id), &responses))
+        releases
+            .try_for_each(|release| self.oracle.judge_status(release, &self.cluster.status(&release.id), &responses, self.now))
     }
 
     /// Outages and freezes move the deadlines of a gate.

@@ -123,15 +123,16 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
     let buttons =
         offers.into_iter().filter(|offer| offer.2).filter_map(|(action, label, _)| summary::button(cx, release, action, label));
     // The lifecycle has no such step for a completed rollout.
-    let end_waitlist = (cx.may_write() && waitlist::of(release, policy).is_some() && status.is_offered())
-        .then(|| Button::action("End waitlist", "advance", release.id.as_str()));
+    let is_paced = waitlist::of(release, policy).is_some() || tidegate_model::late_pacing::is_in_force(&release.rollout);
+    let end_pacing =
+        (cx.may_write() && is_paced && status.is_offered()).then(|| Button::action("End pacing", "advance", release.id.as_str()));
     let is_rolling_back = withdrawal::rollback_since(rollout).is_some() && !withdrawal::is_halted(rollout);
     let rollback = (cx.may_write() && release.linked && !is_rolling_back)
         .then(|| Button::action("Roll back", "rollback", release.id.as_str()));
     let has_later_stages = rollout.state == RolloutState::Draft || rollout.stage_index as usize + 1 < policy.stages.len();
     let stages = summary::button(cx, release, Action::EditPolicy, "").filter(|_| has_later_stages && !rollout.was_completed);
     let stages = stages.map(|_| Button::action("Edit stages", "stages", release.id.as_str()));
-    let mut buttons: Vec<Button> = buttons.chain(end_waitlist).chain(stages).collect();
+    let mut buttons: Vec<Button> = buttons.chain(end_pacing).chain(stages).collect();
     // It comes first if it is the suggested action, and else directly after that.
     let place = usize::from(status.action() != Some(status::Action::Undo)).min(buttons.len());
     buttons.splice(place..place, rollback);

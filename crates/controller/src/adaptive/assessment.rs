@@ -284,6 +284,11 @@ impl Tests {
         census.started() - census.deferred - census.lost - census.missing + if self.has_roster { census.waiting } else { 0 }
     }
 
+    /// Whether the `proof` of a slice passes the test by itself, even if its missing and crashed devices have failed.
+    pub(super) fn passes_alone(&self, census: &Census, proof: u64) -> bool {
+        self.failures.pass(census.failed + census.missing + census.crashed, proof) && !self.is_suspect(census)
+    }
+
     /// Whether the outcomes so far are likelier for a bad release than for a good one.
     pub(super) fn looks_worse(&self, census: &Census) -> bool {
         self.failures.sum(census.failed, census.healthy()) > 0.0 || self.strikes.sum(census.strikes(), census.healthy()) > 0.0

@@ -149,6 +149,8 @@ pub(crate) enum Scope {
 pub(crate) struct Membership<'a> {
     /// Empty if it has none.
     pub(crate) model: &'a str,
+    /// Its [board](tidegate_model::late_pacing::board_of), if the rollout opens boards.
+    pub(crate) board: Option<&'a str>,
     /// Whether it has a maintenance window, under a paced stage.
     pub(crate) is_windowed: bool,
     /// Whether it was on the waitlist when the release was widened.
@@ -166,6 +168,8 @@ pub(crate) struct Population {
     pub(crate) inherited: Census,
     /// The admitted devices of each model. Devices without a model have the empty name.
     pub(crate) models: BTreeMap<String, Census>,
+    /// The same for each board. Boards have their own slots, but no tests.
+    pub(crate) boards: BTreeMap<String, Census>,
     /// The same for each previous release and value of another attribute, by the name of the slice.
     pub(crate) traits: BTreeMap<String, Census>,
     /// The admitted devices that have a maintenance window. They often come last, and differ from the others.
@@ -190,7 +194,8 @@ impl Population {
     /// The same devices, if the silent ones were only slow.
     pub(crate) fn without_silent(&self) -> Self {
         let mut copy = self.clone();
-        let Self { admitted, current, inherited, models, traits, windowed, carried, outside, acknowledged: _ } = &mut copy;
+        let Self { admitted, current, inherited, models, traits, windowed, carried, outside, boards: _, acknowledged: _ } =
+            &mut copy;
         let parts = [admitted, current, inherited, windowed, carried, outside].into_iter();
         parts.chain(models.values_mut()).chain(traits.values_mut()).for_each(|census| *census = census.without_silent());
         copy
@@ -214,7 +219,7 @@ impl Population {
     }
 
     pub(crate) fn add(&mut self, scope: Scope, slices: Membership<'_>, standing: Standing, devices: u64) {
-        let Membership { model, is_windowed, is_carried } = slices;
+        let Membership { model, board, is_windowed, is_carried } = slices;
         if scope == Scope::Outside {
             return self.outside.add(standing, devices);
         }
@@ -225,6 +230,7 @@ impl Population {
         self.windowed.add(standing, devices * u64::from(is_windowed));
         self.carried.add(standing, devices * u64::from(is_carried));
         add_to(&mut self.models, model, standing, devices);
+        board.into_iter().for_each(|board| add_to(&mut self.boards, board, standing, devices));
     }
 }
 

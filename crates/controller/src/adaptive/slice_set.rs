@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Census, Population};
 use crate::ledger::Candidate;
 
-/// Some models, some other slices, and perhaps the devices with a maintenance window.
+/// Some models and boards, some other slices, and perhaps the devices with a maintenance window.
 #[derive(Default)]
 pub(super) struct SliceSet<'a> {
     models: BTreeSet<&'a str>,
+    boards: BTreeSet<&'a str>,
     traits: BTreeSet<&'a str>,
     has_windowed: bool,
 }
@@ -24,18 +25,20 @@ impl<'a> SliceSet<'a> {
         };
         Self {
             models: names(&devices.models, &admitted.models),
+            boards: names(&devices.boards, &admitted.boards),
             traits: names(&devices.traits, &admitted.traits),
             has_windowed: selects(Some(&admitted.windowed), &devices.windowed),
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.models.is_empty() && self.traits.is_empty() && !self.has_windowed
+        self.models.is_empty() && self.boards.is_empty() && self.traits.is_empty() && !self.has_windowed
     }
 
     /// Whether the device is in one of them.
     pub(super) fn contains(&self, device: &Candidate<'_>) -> bool {
         self.models.contains(device.slices.model)
+            || device.slices.board.is_some_and(|board| self.boards.contains(board))
             || device.traits.iter().flatten().any(|name| self.traits.contains(name))
             || device.slices.is_windowed && self.has_windowed
     }

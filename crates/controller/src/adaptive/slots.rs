@@ -78,10 +78,10 @@ impl<'a> Slots<'a> {
         let needs_blocked = if self.allowance().is_some() {
             // Whether the devices with a running lease are absent is not known yet.
             let leased = admitted.waiting.saturating_sub(counts.blocked_admitted) * u64::from(self.has_lease());
-            counts.blocked > 0 && (!self.covers_targets(leased) || self.would_open_blocked_slice())
+            counts.blocked_awaited > 0 && (!self.covers_targets(leased) || self.would_open_blocked_slice())
                 || admitted.started() == 0 && 2 * counts.blocked > counts.known
         } else {
-            self.tests.needs_blocked(population, counts.blocked_admitted)
+            self.tests.needs_blocked(population, counts.blocked_admitted) || counts.blocked == counts.known.max(1)
         };
         let is_idle = admitted.pending() == 0 && (admitted.started() == 0 || admitted.proven > 0) && !self.is_growing();
         counts.awaits_blocked = needs_blocked && is_idle;
@@ -137,6 +137,7 @@ impl<'a> Slots<'a> {
     /// Whether the stage must still give devices their first slot.
     fn is_growing(&self) -> bool {
         let is_open_ended = matches!(self.stage.exposure, Exposure::Proven(_));
+        let is_open_ended = is_open_ended && self.ceiling().is_none_or(|ceiling| self.population.admitted.total() < ceiling);
         self.stage.reassigns_slots() && (is_open_ended || self.free() > 0) && self.fresh().next().is_some()
     }
 
@@ -146,10 +147,11 @@ impl<'a> Slots<'a> {
         let waiting = if self.unblocked_checked_at().is_some_and(|at| self.now < at) {
             summary.roster_members.saturating_sub(self.population.admitted.started())
         } else {
-            summary.counts.stage.blocked + summary.present + more
+            summary.counts.stage.blocked_awaited + summary.present + more
         };
         let waiting = waiting.max(summary.barred);
         waiting == 0
+            || self.ceiling().is_some_and(|ceiling| self.population.admitted.started() >= ceiling)
             || self.taken() >= ROSTER_KEYS_MAX
             || self.allowance().is_none_or(|allowance| self.population.admitted.started() + waiting <= allowance)
     }
@@ -271,7 +273,19 @@ impl<'a> Slots<'a> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         // The proof of inherited devices has already opened the release to the rest of their stage.
         let Population { admitted, inherited, .. } = self.population;
-        Some(earned(self.canaries(proven.first), proven.factor, admitted.proven - inherited.proven) + inherited.total())
+        let earned = earned(self.canaries(proven.first), proven.factor, self.proof(admitted).saturating_sub(inherited.proven));
+        Some(earned.min(self.ceiling().unwrap_or(u64::MAX)) + inherited.total())
+    }
+
+    /// The most slots, if a later stage admits only a share of the targets.
+    fn ceiling(&self) -> Option<u64> {
+        let share = pacing::ceiling(&self.view.policy, self.view.rollout().stage_index as usize)?;
+        Some(crate::roster::share_of(share, self.ledger.summary().roster_members))
+    }
+
+    /// The devices that earn slots. After completion, no control group shows whether time alone may prove a device.
+    pub(super) fn proof(&self, census: &Census) -> u64 {
+        census.proven.saturating_sub(if self.ledger.rules().is_completed() { census.unchecked } else { 0 })
     }
 
     /// Whether proven devices have added slots to those of the canaries.
@@ -321,7 +335,7 @@ impl<'a> Slots<'a> {
         if self.tests.is_suspect(slice) || self.tests.stalls_alone(slice, self.population) {
             0
         } else {
-            earned(proven.first.into(), proven.factor, slice.proven)
+            earned(proven.first.into(), proven.factor, self.proof(slice))
         }
     }
 
@@ -433,11 +447,16 @@ impl<'a> Slots<'a> {
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
         let mut free_windowed = self.free_in(|it| Some(&it.windowed));
         let mut free_carried = self.free_in(|it| Some(&it.carried));
+        let mut free_by_board: BTreeMap<Option<&str>, u64> = BTreeMap::from([(None, u64::MAX)]);
         let mut free_by_trait: BTreeMap<&str, u64> = BTreeMap::new();
-        for Candidate { key, slices: Membership { model, is_windowed, is_carried }, traits, is_new, .. } in self.candidates() {
+        for Candidate { key, slices: Membership { model, board, is_windowed, is_carried }, traits, is_new, .. } in
+            self.candidates()
+        {
             let left = free_by_model.entry(model).or_insert_with(|| self.free_in(|it| it.models.get(model)));
             let is_full = |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in_trait(name)) == 0;
+            let left_of_board = free_by_board.entry(board).or_insert_with(|| self.free_in(|it| it.boards.get(board?)));
             if *left == 0
+                || *left_of_board == 0
                 || (is_windowed && free_windowed == 0)
                 || (is_carried && free_carried == 0)
                 || traits.into_iter().flatten().any(is_full)
@@ -446,6 +465,7 @@ impl<'a> Slots<'a> {
                 continue;
             }
             traits.into_iter().flatten().for_each(|name| _ = free_by_trait.entry(name).and_modify(|left| *left -= 1));
+            *left_of_board -= 1;
             free_windowed -= u64::from(is_windowed);
             free_carried -= u64::from(is_carried);
             (*left, capacity, free) = (*left - 1, capacity - usize::from(is_new), free - 1);
@@ -466,7 +486,7 @@ impl<'a> Slots<'a> {
         self.view.rollout().admitted.len() + self.view.rollout().dismissed.len()
     }
 
-    fn admit(&self, devices: BTreeSet<DeviceKey>) -> StepAction {
+    pub(super) fn admit(&self, devices: BTreeSet<DeviceKey>) -> StepAction {
         let new = devices.iter().filter(|key| !self.view.rollout().dismissed.contains(*key)).count();
         StepAction::Admit { devices, size: u32::try_from(self.taken() + new).expect("rosters are bounded") }
     }

@@ -76,6 +76,16 @@ pub(crate) fn findings(tests: &Tests, population: &Population, overdue_proven: S
     lines
 }
 
+/// Names what the admitted devices are sliced by.
+pub(crate) fn slices(population: &Population, attributes: &std::collections::BTreeSet<String>) -> Option<String> {
+    let has_model = population.models.keys().any(|model| !model.is_empty());
+    let has_board = population.boards.keys().any(|board| !board.is_empty() && !population.models.contains_key(board));
+    let built_in = [(has_model, MODEL_ATTRIBUTE), (has_board, "board"), (population.is_partly_windowed(), WINDOWED_SLICE)];
+    let built_in = built_in.into_iter().filter(|(applies, name)| *applies && !attributes.contains(*name)).map(|(_, name)| name);
+    let names = Vec::from_iter(built_in.chain(attributes.iter().map(String::as_str)));
+    (!names.is_empty()).then(|| format!("slices with their own canaries: by {}", names.join(", ")))
+}
+
 /// Whether a slice fails or stalls, and is the likely cause.
 fn is_notable(tests: &Tests, population: &Population, slice: &Census) -> bool {
     let slices = population.slice_count();

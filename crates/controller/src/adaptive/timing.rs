@@ -82,11 +82,12 @@ impl Timing {
             acknowledged: rollout.acknowledged_at.map(|at| (at, fleet_state.baseline(&view.release().id, at))),
             continued_at: rollout
                 .stage_opened_at
-                .filter(|_| gate.learn && pacing::continues_pace(&view.policy, rollout.stage_index as usize)),
+                .filter(|_| gate.learn && pacing::continues_pace(&view.policy, rollout.stage_index as usize))
+                .max(view.listed_at()),
             logged_since: if is_completed {
                 withdrawal::rollback_since(rollout)
             } else {
-                Some(view.opened_at().unwrap_or_default())
+                Some(view.opened_at().max(view.listed_at()).unwrap_or_default())
             },
         };
         Some(Self { expects_waits: timing.may_wait(fleet_state, &view.release().id), ..timing })

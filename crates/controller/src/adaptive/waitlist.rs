@@ -1,33 +1,93 @@
-//! The steps of a [waitlist](tidegate_model::waitlist): who is put on it, who gets a slot, and when it ends.
+//! The steps after the last gate: which [boards open](tidegate_model::late_pacing), who gets a slot at once, who is put on the
+//! [waitlist](tidegate_model::waitlist), and when that ends.
 
-use tidegate_model::{Evidence, StepAction, pacing};
+use std::collections::BTreeSet;
+
+use tidegate_model::limits::OPEN_BOARDS_MAX;
+use tidegate_model::{Evidence, StepAction, pacing, waitlist};
 
 use super::slice_set::SliceSet;
 use super::{Census, Slots, WeakProof};
 use crate::batch;
-use crate::limits::ROSTER_KEYS_MAX;
+use crate::ledger::{Candidate, Claim};
+use crate::limits::{ROSTER_KEYS_MAX, STEP_BOARDS_MAX, UNTRIMMED_SLOTS_MAX};
 
 impl<'a> Slots<'a> {
-    /// The change that is due after the last stage has passed, if any.
-    pub(crate) fn waitlist_step(&self) -> Option<StepAction> {
+    /// The change that is due after the last stage has passed, if any. While the gate `awaits_signal` from its query or a metric, no
+    /// device gets a slot. They are listed instead, because a completed rollout runs its query only for a waitlist.
+    pub(crate) fn waitlist_step(&self, awaits_signal: bool) -> Option<StepAction> {
         let (admitted, unstarted) = (&self.population.admitted, &self.ledger.summary().unstarted);
         let targets = admitted.started() + unstarted.admitted.total();
         let covers_all = self.allowance().is_none_or(|allowance| targets <= allowance);
         let (uncovered, covers_carried) = (self.uncovered(), self.covers(&self.population.carried, unstarted.carried.total()));
-        let is_provisional = self.ledger.summary().weak_proof == WeakProof::Provisional;
-        let is_in_doubt = self.tests.is_suspect(admitted) || self.ledger.summary().contact.loses_proven || is_provisional;
-        let is_covered = covers_all && covers_carried && uncovered.is_empty() && !is_in_doubt;
-        if is_covered || unstarted.admitted.total() == 0 || targets > ROSTER_KEYS_MAX as u64 {
-            let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
-            return (!self.view.rollout().dismissed.is_empty()).then(end);
+        let is_in_doubt = self.is_in_doubt();
+        let lists_any = waitlist::takes_any_target(self.view.release(), &self.view.policy) && targets <= ROSTER_KEYS_MAX as u64;
+        let is_covered = covers_all && covers_carried && uncovered.is_empty() && !is_in_doubt || unstarted.admitted.total() == 0;
+        let must_wait = |it: &Candidate<'_>| {
+            let lacks_slot = !covers_all || uncovered.contains(it) || it.slices.is_carried && !covers_carried;
+            match it.claim {
+                Claim::First | Claim::Again if awaits_signal => true,
+                _ if is_covered => false,
+                Claim::None => lists_any && lacks_slot,
+                Claim::First => lacks_slot || is_in_doubt,
+                Claim::Again | Claim::Keep => false,
+            }
+        };
+        let room = ROSTER_KEYS_MAX.saturating_sub(self.taken());
+        let unlisted = || self.ledger.candidates().filter(|it| it.is_new);
+        let listed = batch::keys(unlisted().filter(must_wait).take(room).map(|it| it.key));
+        if !listed.is_empty() {
+            return Some(StepAction::Dismiss(listed));
         }
-        let joining = self
-            .ledger
-            .candidates()
-            .filter(|it| !covers_all || uncovered.contains(it) || it.slices.is_carried && !covers_carried)
-            .take(ROSTER_KEYS_MAX.saturating_sub(self.taken()));
-        let joining = batch::keys(joining.map(|candidate| candidate.key));
-        if joining.is_empty() { self.step() } else { Some(StepAction::Dismiss(joining)) }
+        if let Some(step) = self.open_boards() {
+            return Some(step);
+        }
+        let has_claim = |it: &Candidate<'_>| matches!(it.claim, Claim::First | Claim::Again);
+        let of_list = self.ledger.candidates().take_while(|it| is_covered && !it.is_new).filter(has_claim);
+        let granted = batch::keys(of_list.chain(unlisted().filter(has_claim).take(room)).map(|it| it.key));
+        if !granted.is_empty() {
+            return Some(self.admit(granted));
+        }
+        if let Some(step) = self.trim_roster() {
+            return Some(step);
+        }
+        let has_claims = self.ledger.candidates().any(|it| has_claim(&it));
+        if self.view.rollout().dismissed.is_empty() && has_claims {
+            Some(StepAction::EndPacing)
+        } else if is_covered || !lists_any && !has_claims {
+            let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
+            (!self.view.rollout().dismissed.is_empty()).then(end)
+        } else {
+            self.step()
+        }
+    }
+
+    /// Opens the boards whose own devices have passed the test.
+    pub(crate) fn open_boards(&self) -> Option<StepAction> {
+        let open = &self.view.rollout().open_boards;
+        let is_paced = self.view.rollout().late_pacing.is_some() || self.view.is_stage_open() && self.view.is_in_last_stage();
+        let boards = self.population.boards.iter().take_while(|_| is_paced && !self.is_in_doubt());
+        let proven = boards.filter(|(board, it)| !open.contains(*board) && self.tests.passes_alone(it, self.proof(it)));
+        let room = OPEN_BOARDS_MAX.saturating_sub(open.len()).min(STEP_BOARDS_MAX);
+        let boards = BTreeSet::from_iter(proven.take(room).map(|(board, _)| board.clone()));
+        (!boards.is_empty()).then_some(StepAction::OpenBoards(boards))
+    }
+
+    /// Deletes the slots that no device needs, once they are most of the roster. Every edge would have to load them.
+    fn trim_roster(&self) -> Option<StepAction> {
+        let rollout = self.view.rollout();
+        let slots =
+            Some(rollout.admitted.len()).filter(|_| self.ledger.rules().is_completed() && rollout.late_pacing.is_some())?;
+        let needed = || self.ledger.candidates().filter(|it| it.claim == Claim::Keep).map(|it| it.key);
+        let count = (slots > UNTRIMMED_SLOTS_MAX).then(|| needed().count()).filter(|count| 2 * count < slots)?;
+        Some(batch::keys(needed())).filter(|keep| keep.len() == count).map(|keep| StepAction::TrimRoster { keep })
+    }
+
+    fn is_in_doubt(&self) -> bool {
+        let summary = self.ledger.summary();
+        self.tests.is_suspect(&self.population.admitted)
+            || summary.contact.loses_proven
+            || summary.weak_proof == WeakProof::Provisional
     }
 
     /// Whether passing would open the release to more blocked targets of a slice than that has earned. Only the last stage has a

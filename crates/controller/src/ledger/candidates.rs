@@ -6,8 +6,8 @@ use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 use tidegate_model::{DeviceKey, Position, Timestamp};
 
-use super::Change;
 use super::entry::{Slices, Traits};
+use super::{Change, Claim};
 use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX};
 
 /// A device's place in the queue. The order of the fields is the order of admission.
@@ -37,6 +37,7 @@ pub(super) struct Details {
     pub(super) traits: Traits,
     /// Whether it has a sighting since an adaptive stage opened.
     pub(super) is_present: bool,
+    pub(super) claim: Claim,
 }
 
 #[derive(Clone, Copy, Debug)]

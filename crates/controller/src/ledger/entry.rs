@@ -56,7 +56,9 @@ pub(super) enum Entry {
     /// It is admitted, and has a recent crash that is no strike. See [`State::excused_by`].
     LateCrash { excused_by: Option<Label> },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
-    Blocked { group: Group, is_admitted: bool, is_stranded: bool },
+    Blocked { group: Group, is_awaited: bool, is_admitted: bool, is_stranded: bool },
+    /// The stage admits it, and it is updating or queued for an update slot. The stage or cell does not end before it has finished.
+    Unfinished { group: Group },
     /// It is an active target without an offer, and is blocked or the last stage has passed. Then also one that has yielded its slot.
     Unstarted(Slices),
     /// The same for one of its [`Traits`].
@@ -115,6 +117,7 @@ pub(super) struct Group {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Slices {
     pub(super) model: Option<Label>,
+    pub(super) board: Option<Label>,
     pub(super) is_windowed: bool,
     pub(super) is_carried: bool,
 }
@@ -158,8 +161,9 @@ impl State {
 
 impl Slices {
     pub(super) fn resolve(self, labels: &Labels) -> Membership<'_> {
-        let Self { model, is_windowed, is_carried } = self;
-        Membership { model: model.map_or("", |model| labels.text(model)), is_windowed, is_carried }
+        let Self { model, board, is_windowed, is_carried } = self;
+        let (model, board) = (model.map_or("", |model| labels.text(model)), board.map(|board| labels.text(board)));
+        Membership { model, board, is_windowed, is_carried }
     }
 }
 
@@ -189,6 +193,7 @@ impl Entry {
             | Self::Updated { .. } => None,
             Self::InProgress { .. }
             | Self::Blocked { .. }
+            | Self::Unfinished { .. }
             | Self::Unstarted(_)
             | Self::Present
             | Self::JustUpdated
@@ -245,6 +250,8 @@ pub(super) struct Labels {
     texts: Vec<String>,
     buffer: String,
     versions: BTreeMap<String, Label>,
+    /// The attribute of each slice.
+    attributes: BTreeMap<Label, String>,
 }
 
 impl Labels {
@@ -264,9 +271,16 @@ impl Labels {
         let mut text = std::mem::take(&mut self.buffer);
         text.clear();
         text.extend([name, " ", value]);
-        let label = self.intern(&text);
+        let (known, label) = (self.texts.len(), self.intern(&text));
+        if self.texts.len() > known {
+            self.attributes.insert(label, name.to_owned());
+        }
         self.buffer = text;
         label
+    }
+
+    pub(super) fn attribute(&self, slice: Label) -> Option<&str> {
+        self.attributes.get(&slice).map(String::as_str)
     }
 
     /// Interns the slice of a version that has no release. Devices can report any number of those, so only the first get one.

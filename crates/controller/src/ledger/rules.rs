@@ -5,6 +5,7 @@
 
 mod adaptive;
 mod control;
+mod late;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +18,13 @@ use tidegate_fleet::bucket::end_of;
 use tidegate_fleet::known::Known;
 use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 use tidegate_model::missing_files::required;
-use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
+use tidegate_model::withdrawal::{PATIENCE_DEFAULT, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
     Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, RolloutState, Salt,
     Selector, Span, Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
 };
 
+use super::Claim;
 use super::candidates::{Candidate, Rank};
 use super::entry::{CountedAttempt, Entry, Group, Labels, Period};
 use super::leases::Slot;
@@ -32,7 +34,7 @@ use crate::fleet::Fleet;
 use crate::limits::{IN_PROGRESS_MAX, LEASE_INTERVALS};
 use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
-use crate::{isolation, late, quota};
+use crate::{isolation, quota};
 
 /// Everything that is known about one device and one release.
 pub(crate) struct DeviceRow<'a> {
@@ -40,7 +42,9 @@ pub(crate) struct DeviceRow<'a> {
     pub(crate) is_in_cohort: bool,
     pub(crate) targeting: Targeting,
     pub(crate) attempt: Option<&'a Attempt>,
+    /// Whether it has a slot, or [counts as if](Rules::is_on_roster) it had.
     pub(crate) is_on_roster: bool,
+    pub(crate) claim: Claim,
     pub(crate) is_dismissed: bool,
     /// Whether it runs the release's bundle. Only known once the last stage has passed.
     pub(crate) has_bundle: bool,
@@ -53,8 +57,10 @@ pub(crate) struct Rules {
     pub(crate) cohort: CohortId,
     pub(super) release: ReleaseId,
     pub(super) stage: Stage,
-    /// When the stage opened, and its [period](Self::period). Only leases and presence depend on this.
+    /// When the stage or its waitlist opened, and its [period](Self::period). Only leases depend on this.
     pub(super) lease_terms: (Timestamp, Span),
+    /// A device that was seen after this time is present.
+    present_since: Timestamp,
     /// The time limits of an adaptive gate.
     pub(crate) timing: Option<Timing>,
     /// The devices whose checks are logged to compare how many are overdue, and how often.
@@ -85,6 +91,12 @@ pub(crate) struct Rules {
     windows: Option<Targets>,
     /// Whether the last stage has passed, and the rollout may have a waitlist.
     pub(crate) has_passed: bool,
+    /// Whether the targets stay paced after the last gate, so that no stage needs to wait for held ones.
+    paces_late: bool,
+    /// Set once they are.
+    late: Option<late::Late>,
+    /// For how long a device that updates may be silent before the stage ends without it; `None` if the stage waits for none.
+    finish_patience: Option<Span>,
     /// When its bake ended, if so.
     baked_at: Option<Timestamp>,
     /// Whether any device record limits the roster to registered devices.
@@ -127,9 +139,10 @@ impl Rules {
         let earlier = || passed().filter(|(earlier, _)| earlier.selector != stage.selector);
         let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
         let has_passed = waitlist::is_open(release, &view.policy);
-        let carries = |index: &usize| has_passed && pacing::carries_waitlist(release, &view.policy, *index);
+        let lists_any = waitlist::takes_any_target(release, &view.policy);
+        let carries = |index: &usize| lists_any && pacing::carries_waitlist(release, &view.policy, *index);
         let carried = (0..view.policy.stages.len()).filter(carries).map(|index| view.policy.stages[index].selector.clone());
-        let ended = passed().nth_back(1).filter(|(_, passed)| has_passed && passed.exposure == Exposure::All);
+        let ended = passed().nth_back(1).filter(|(_, passed)| lists_any && passed.exposure == Exposure::All);
         let ended = ended.map(|_| stage.selector.clone());
         let is_completed = timing.is_some_and(|timing| timing.is_completed());
         let is_withdrawn = rollout.state == RolloutState::RolledBack;
@@ -145,6 +158,10 @@ impl Rules {
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
             has_passed,
+            paces_late: view.paces_late(),
+            late: late::Late::of(view),
+            finish_patience: (!has_passed && (stage.domains.is_some() || queued.is_some()))
+                .then(|| timing.map(|timing| timing.deadline).or(deadline).unwrap_or(PATIENCE_DEFAULT)),
             baked_at: stage
                 .gate
                 .as_ref()
@@ -157,13 +174,14 @@ impl Rules {
             carried_selectors: carried.collect(),
             is_pacing_ended: ended.is_some(),
             release: release.id.clone(),
-            lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), period),
+            lease_terms: (view.opened_at().max(view.listed_at()).filter(|_| timing.is_some()).unwrap_or_default(), period),
+            present_since: view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(),
             timing,
             control: cadence::control_interval(release, &view.policy)
                 // Otherwise its checks are not logged, and all would seem to be overdue.
                 .filter(|_| timing.is_some() && !is_completed && !is_withdrawn)
                 .map(|interval| (crate::contact::contact_samples(fleet_state, &release.product), interval)),
-            opened_at: rollout.stage_opened_at.filter(|_| timing.is_some()).unwrap_or_default(),
+            opened_at: rollout.stage_opened_at.max(view.listed_at()).filter(|_| timing.is_some()).unwrap_or_default(),
             measuring: rollout.activated_at.zip(timing.and_then(|timing| {
                 Habit::measuring_time(product.check_interval().unwrap_or(POLL_INTERVAL_DEFAULT), timing.soak)
             })),
@@ -177,7 +195,7 @@ impl Rules {
             acknowledged,
             deadline: limit,
             download_deadline: deadline.and_then(|deadline| Some(download_deadline(catalog, release, deadline)?.max(limit?))),
-            tested: late::tests(view).map(|(index, _)| index).collect(),
+            tested: crate::late::tests(view).map(|(index, _)| index).collect(),
             isolated: isolation::held(catalog, &release.id),
             silence: Silence::of(product, view, check_interval),
         })
@@ -250,9 +268,13 @@ impl Rules {
         }
         if is_unstarted && row.is_blocked() {
             let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
-            emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row), is_stranded }, while_active());
+            let (is_awaited, is_admitted) = (!self.is_left_out(row), self.admits_at_end(row));
+            emit(Entry::Blocked { group, is_awaited, is_admitted, is_stranded }, while_active());
         } else if is_unstarted && pacing::is_paced(&self.stage) && self.is_present(row) {
             emit(Entry::Present, while_active());
+        }
+        if let Some(period) = self.unfinished_period(row) {
+            emit(Entry::Unfinished { group }, period);
         }
         if let Some(timing) = &self.timing {
             return self.standing_entries(timing, row, group, labels, &mut emit);
@@ -295,6 +317,27 @@ impl Rules {
         }
     }
 
+    /// For how long the stage or cell waits for the device to finish, if at all.
+    fn unfinished_period(&self, row: &DeviceRow<'_>) -> Option<Period> {
+        let (patience, seen) = (self.finish_patience?, row.known.seen?);
+        let is_over = row.attempt.is_some_and(|attempt| !attempt.outcomes.is_empty() || attempt.is_deferred);
+        if is_over || row.is_blocked() || !self.is_member(row) || !self.admits_at_end(row) {
+            return None;
+        }
+        if seen.queued_in().is_some() {
+            return Some(Period::until(self.inactive_at(&row.known)));
+        }
+        let active_at = row.attempt.and_then(|attempt| attempt.reported_at).max(seen.offer_of(&self.release))?;
+        Some(Period::until(Some(end_of(active_at, patience))))
+    }
+
+    /// Whether a hold or a pin keeps the device from the release, and it will be paced when that ends. It then takes no place in the
+    /// stage. A window opens by itself, and a stranded device waits for a revert that status must name.
+    fn is_left_out(&self, row: &DeviceRow<'_>) -> bool {
+        let is_awaited = |reason| matches!(reason, Reason::HoldWindow | Reason::DowngradeBlocked);
+        self.paces_late && matches!(row.targeting, Targeting::Blocked(reason) if !is_awaited(reason)) && !self.has_started(row)
+    }
+
     /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
     pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<End>)> {
         let attempt =
@@ -308,7 +351,9 @@ impl Rules {
 
     /// The device's place in the queue for the roster, if it may join. After the last stage, the queue is for the waitlist.
     pub(super) fn candidate(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Candidate> {
-        let may_join = if self.is_completed() {
+        let may_join = if row.claim != Claim::None {
+            true
+        } else if self.is_completed() {
             false
         } else if self.has_passed {
             let can_use_slot = row.is_on_roster && self.is_present(row) && !row.is_blocked();
@@ -339,7 +384,7 @@ impl Rules {
             Exposure::Proven(_) => self.timing.is_some(),
             Exposure::All | Exposure::Percent { .. } | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => false,
         };
-        if is_sized_by_fleet && self.is_member(row) {
+        if is_sized_by_fleet && self.is_member(row) && !self.is_left_out(row) {
             emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
         }
         let healthy_since = row.attempt.and_then(Attempt::healthy_since).filter(|_| row.is_on_roster && self.timing.is_none());

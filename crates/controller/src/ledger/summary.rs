@@ -79,6 +79,8 @@ pub(super) fn of(
             Entry::InSlice { slice, state } => {
                 let standing = weak_proof.apply(state.standing(sums.counted_crashes_of(catalog, state), counted_silence));
                 sums.summary.population.add_trait(labels.text(slice), standing, devices);
+                let attribute = labels.attribute(slice).filter(|name| !sums.summary.sliced_by.contains(*name));
+                sums.summary.sliced_by.extend(attribute.map(str::to_owned));
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
             Entry::NotUpdated { .. }
@@ -89,10 +91,12 @@ pub(super) fn of(
             | Entry::FromWaitlist(_) => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
-            Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
+            Entry::Unfinished { group } => sums.each_target(group, |counts| counts.unfinished += devices),
+            Entry::Blocked { group, is_awaited, is_admitted, is_stranded } => sums.each_target(group, |counts| {
                 counts.blocked += devices;
                 counts.stranded += devices * u64::from(is_stranded);
-                counts.blocked_admitted += devices * u64::from(is_admitted);
+                counts.blocked_awaited += devices * u64::from(is_awaited);
+                counts.blocked_admitted += devices * u64::from(is_awaited && is_admitted);
             }),
             Entry::Unstarted(slices) => {
                 sums.summary.unstarted.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices);

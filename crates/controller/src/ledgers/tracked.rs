@@ -8,7 +8,7 @@ use tidegate_fleet::known::Loaded;
 use tidegate_model::{CohortId, DeviceKey, Release, Timestamp};
 
 use crate::fleet::Fleet;
-use crate::ledger::{Change, DeviceRow, Ledger, Rules};
+use crate::ledger::{Change, Claim, DeviceRow, Ledger, Rules};
 
 /// How far a scan in key order has come.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,11 +94,14 @@ impl Tracked {
             is_in_cohort: cohort == Some(&release.cohort),
             targeting: fleet.classify(&self.ledger.rules().targets, &known),
             attempt,
-            is_on_roster: release.rollout.admitted.contains(known.key)
-                || self.ledger.rules().has_dropped_roster && attempt.is_some(),
+            is_on_roster: release.rollout.admitted.contains(known.key),
+            claim: Claim::None,
             is_dismissed: release.rollout.dismissed.contains(known.key),
             has_bundle: self.ledger.rules().has_passed && runs().is_some_and(|runs| runs.body.bundle == release.bundle),
         };
+        let policy = release.rollout.late_pacing.and_then(|_| fleet.catalog.policies().get(&release.id));
+        let claim = policy.map_or(Claim::None, |policy| self.ledger.rules().claim(&row, release, &policy.body));
+        let row = DeviceRow { is_on_roster: self.ledger.rules().is_on_roster(&row), claim, ..row };
         self.ledger.apply(&row, change);
         if !row.is_in_cohort && (row.attempt.is_some() || row.is_on_roster) {
             match change {

@@ -15,7 +15,7 @@ pub(crate) fn awaits_metrics(fleet_state: &FleetState, catalog: &Catalog, device
     let is_due = |at: &Timestamp| seen.checks.is_none_or(|checks| checks.last_at < *at);
     let own = soak(catalog, runs).filter(|soak| {
         let is_sampled = runs.rollout.admitted.contains(device)
-            || roster::was_dropped(&runs.rollout)
+            || (roster::was_dropped(&runs.rollout) || roster::trimmed(&runs.rollout) > 0)
                 && crate::sample::sample(fleet_state, &runs.product, METRIC_DEVICES_MAX).contains(device)
             || fleet_state.attempts_at(&runs.id).is_none_or(|attempts| attempts.rows.attempts <= METRIC_DEVICES_MAX);
         age < soak.times(1 << METRIC_AGES) && is_sampled && continuous::is_monitored(catalog, runs)

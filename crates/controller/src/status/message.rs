@@ -126,6 +126,9 @@ impl Status<'_> {
             Cause::Completing => "All stages have passed; it is about to complete.".into(),
             Cause::Completed => match &condition.object {
                 Some(_) => format!("Completed; {id} is the next release in cohort {cohort}."),
+                None if tidegate_model::late_pacing::is_in_force(rollout) => {
+                    format!("Completed; devices in cohort {cohort} are offered it at their next check, and new ones in steps.")
+                }
                 None => format!("Completed; devices in cohort {cohort} are offered it at their next check."),
             },
             Cause::Waitlist if rollout.stage_state != StageState::Passed => {

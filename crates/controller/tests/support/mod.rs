@@ -242,8 +242,11 @@ impl Runner {
         self.had_blocked |= has_stranded || !state.catalog().holds().is_empty() || !state.catalog().failures().is_empty();
         // Nor does it have the results of queries.
         let has_query = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.prometheus.is_some());
-        let has_own_times =
-            |stage: &Stage| stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive()) || has_query(stage);
+        // Nor does it know who has missed an update slot.
+        let has_turns = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.max_unavailable.is_some());
+        let has_own_times = |stage: &Stage| {
+            stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive()) || has_query(stage) || has_turns(stage)
+        };
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
         assert!(has_leases || commands == new.due(state, fleet_state, now), "{commands:?}");
         self.sliced.check(&mut self.controller, &commands, has_leases, (state, fleet_state, now));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidegate_model::{
     InstallMode, Policy, Product, Release, ReleaseId, Requirement, RolloutState, Scheme, Stored, Trigger, Urgency, Version,
-    VersionRequirement, VersionText, continuous, pacing, waitlist,
+    VersionRequirement, VersionText, continuous, late_pacing, pacing, waitlist,
 };
 
 use crate::compiled::bundle::BundleView;
@@ -39,9 +39,11 @@ pub(crate) struct ReleaseView {
     pub(crate) may_bypass: bool,
     /// Whether the trigger may still lie ahead: an embargo, and the first stage has not been left.
     pub(crate) has_embargo: bool,
-    /// Whether its dismissed devices wait for a slot, although its last stage has passed.
+    /// Whether some devices need a slot, although its last stage has passed.
+    pub(crate) needs_slots: bool,
+    /// Whether its dismissed devices do.
     pub(crate) has_waitlist: bool,
-    /// Whether devices on the waitlist of a later release need a slot of this one.
+    /// Whether all devices that wait for a slot of a later release need one of this release.
     pub(crate) is_still_paced: bool,
     /// Whether its stages apply although it is not the latest.
     pub(crate) is_overtaken: bool,
@@ -139,7 +141,8 @@ impl ReleaseView {
             reached: reached(release, &policy.body),
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
             has_waitlist: waitlist::of(release, &policy.body).is_some(),
-            is_still_paced: waitlist::is_open(release, &policy.body),
+            needs_slots: waitlist::of(release, &policy.body).is_some() || late_pacing::is_in_force(rollout),
+            is_still_paced: waitlist::takes_any_target(release, &policy.body),
             is_overtaken: continuous::is_overtaken(release, &policy.body),
             hash: KeyHash::of(release.id.as_str()),
             bundle_hash: KeyHash::of(release.bundle.as_str()),

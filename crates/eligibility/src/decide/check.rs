@@ -26,7 +26,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     } else {
         false
     };
-    let past_waitlist = is_staged && view.has_waitlist && phase::past_waitlist(context, view)?;
+    let past_waitlist = is_staged && view.needs_slots && phase::past_waitlist(context, view)?;
     // Check 17 runs late, so that a more specific failure is reported first.
     if context.may_be_ahead() {
         return Err(Reason::PositionUnknown.into());

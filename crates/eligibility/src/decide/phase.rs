@@ -6,7 +6,9 @@
 
 use std::cell::OnceCell;
 
-use tidegate_model::{Basis, CellState, DeviceFacts, Exposure, Position, Ppm, Ramp, Stage, Timestamp};
+use tidegate_model::{
+    Basis, CellState, DeviceFacts, Exposure, Position, Ppm, Ramp, Stage, Timestamp, is_nothing_installed, late_pacing,
+};
 
 use crate::bypass::Check;
 use crate::compiled::{Reached, ReleaseView};
@@ -55,10 +57,9 @@ pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
     }
 }
 
-/// Check 16 for a release with a waitlist, whether or not it is the latest. True if only being critical gets the device past.
-#[cold]
+/// Check 16 after the last gate, whether or not the release is the latest. True if only being critical gets the device past.
 pub(super) fn past_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
-    if context.premises.is_unmonitored && has_slot(context, view) {
+    if context.premises.is_unmonitored && view.has_waitlist && has_slot(context, view) {
         return Err(Reason::SnapshotStale.into());
     }
     if is_waitlisted(context, view) { without_slot(context, view) } else { Ok(false) }
@@ -67,12 +68,22 @@ pub(super) fn past_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Ve
 /// The same for a device on the waitlist of a later release, which has taken over the list of this one.
 #[cold]
 pub(super) fn past_later_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
-    if view.is_still_paced && !has_slot(context, view) { without_slot(context, view) } else { Ok(false) }
+    let needs_slot = view.is_still_paced || is_board_closed(context, view);
+    if needs_slot && !has_slot(context, view) { without_slot(context, view) } else { Ok(false) }
 }
 
 /// Whether the device waits for a slot.
 pub(super) fn is_waitlisted(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
-    view.has_waitlist && is_dismissed(context, view)
+    let is_paced = || late_pacing::is_in_force(&view.release().rollout) && is_board_closed(context, view);
+    view.needs_slots && (view.has_waitlist && is_dismissed(context, view) || is_paced() && !has_slot(context, view))
+}
+
+/// A device without a key cannot get a slot, and one without software has nothing to lose.
+fn is_board_closed(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
+    !context.premises.is_unpaced
+        && context.facts.key.is_some()
+        && late_pacing::needs_slot(view.release(), &view.policy.body, &context.facts)
+        && !context.facts.request.version.is_some_and(is_nothing_installed)
 }
 
 fn without_slot(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {

@@ -80,10 +80,19 @@ impl Device<'_> {
     pub(crate) fn is_waitlisted(&self, release: &Release) -> bool {
         let waitlist = tidegate_model::waitlist::of(release, &self.policy(release));
         waitlist.into_iter().flatten().any(|device| Some(device.as_str()) == self.key())
+            || tidegate_model::late_pacing::is_in_force(&release.rollout)
+                && self.is_board_closed(release)
+                && self.needs_slot(release)
+    }
+
+    fn is_board_closed(&self, release: &Release) -> bool {
+        self.key().is_some()
+            && !self.request.version.is_some_and(tidegate_model::is_nothing_installed)
+            && tidegate_model::late_pacing::needs_slot(release, &self.policy(release), self)
     }
 
     pub(crate) fn needs_slot(&self, release: &Release) -> bool {
-        tidegate_model::waitlist::is_open(release, &self.policy(release))
+        (tidegate_model::waitlist::takes_any_target(release, &self.policy(release)) || self.is_board_closed(release))
             && !release.rollout.admitted.iter().any(|device| Some(device.as_str()) == self.key())
     }
 

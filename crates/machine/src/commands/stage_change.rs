@@ -6,7 +6,7 @@ use tidegate_model::{
 };
 
 use crate::edit::Edit;
-use crate::settings::EXPOSURE_RULES;
+use crate::settings::{EXPOSURE_RULES, SAFE_DEFAULTS};
 use crate::stages::EMPTY_STAGE;
 use crate::{roster, stages};
 
@@ -52,16 +52,18 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     clear_held(rollout);
     let next = index.saturating_add(1);
     if next < policy.stages.len() {
-        if edit.settings.cluster_version >= EXPOSURE_RULES && !pacing::continues_pace(policy, next) {
+        let has_ceiling = edit.settings.cluster_version >= SAFE_DEFAULTS && pacing::ceiling(policy, index).is_some();
+        if edit.settings.cluster_version >= EXPOSURE_RULES && !pacing::continues_pace(policy, next) && !has_ceiling {
             super::waitlist::open_previous(rollout, policy, index);
         }
         open_stage(release, policy, next, edit.now);
     } else {
         rollout.stage_state = StageState::Passed;
-        if by == PassedBy::Operator {
-            skip_bake(edit, rollout, policy);
+        if by == PassedBy::Gate {
+            return super::late_pacing::begin(edit, release, policy);
         }
-        if by == PassedBy::Operator && edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, policy) {
+        skip_bake(edit, rollout, policy);
+        if edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, policy) {
             // The gate that was skipped says nothing about the devices on a list from before a widening.
             if (0..index).any(|earlier| pacing::carries_waitlist(release, policy, earlier)) {
                 super::waitlist::open_previous(&mut release.rollout, policy, index);
@@ -84,6 +86,7 @@ pub(crate) fn skip_bake(edit: &Edit, rollout: &mut Rollout, policy: &Policy) {
 fn ends_pacing(edit: &Edit, rollout: &Rollout, policy: &Policy, index: usize, by: PassedBy) -> bool {
     let continues = |index| edit.settings.cluster_version >= EXPOSURE_RULES && pacing::continues_pace(policy, index);
     match by {
+        _ if edit.settings.cluster_version >= SAFE_DEFAULTS && pacing::ceiling(policy, index).is_some() => false,
         // A full roster cannot grow in the next stage, whose gate must still see the rest of the fleet.
         PassedBy::Gate => !continues(index + 1) || roster::slots(rollout) >= limits::DEVICE_KEYS_MAX,
         // Otherwise advancing would change nothing.

@@ -8,7 +8,7 @@ use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
 use crate::settings::EXPOSURE_RULES;
 
-/// Ends the pacing of a rollout whose last stage has passed, so that it admits all devices of its stages.
+/// Empties the waitlist of a rollout whose last stage has passed. From then on, it takes only devices whose board is not open.
 pub(crate) fn end(rollout: &mut Rollout, policy: &Policy) {
     clear(rollout);
     (0..rollout.passed.len()).for_each(|index| open_previous(rollout, policy, index));
@@ -25,10 +25,13 @@ pub(crate) fn open_previous(rollout: &mut Rollout, policy: &Policy, index: usize
 
 /// Keeps the waitlist of a release that is being widened, if that is possible.
 pub(crate) fn carry(release: &mut Release, before: &Policy, widened: &Policy) {
-    let is_carried = waitlist::can_be_carried(release, widened) && !release.rollout.dismissed.is_empty();
+    let is_carried = waitlist::takes_any_target(release, before)
+        && waitlist::can_be_carried(release, widened)
+        && !release.rollout.dismissed.is_empty();
     if waitlist::is_open(release, before) && !is_carried {
         end(&mut release.rollout, before);
     }
+    super::late_pacing::end(&mut release.rollout);
 }
 
 /// A waitlist also keeps its devices from earlier releases that are still paced, so theirs can be emptied. This bounds the lists of a cohort. Devices are
@@ -55,7 +58,8 @@ pub(crate) fn hand_back(edit: &mut Edit, withdrawn: &Release) {
     };
     let earlier = others(edit, withdrawn).into_iter().filter(is_before);
     let earlier = earlier.max_by_key(|other| (other.rollout.activated_at, edit.release(&other.id).map(|stored| stored.created)));
-    let is_empty = |other: &Release| other.rollout.dismissed.is_empty() && waitlist::is_open(other, &edit.policy_of(other).body);
+    let is_empty =
+        |other: &Release| other.rollout.dismissed.is_empty() && waitlist::takes_any_target(other, &edit.policy_of(other).body);
     if let Some(mut earlier) = earlier.filter(is_empty) {
         // Absent devices may have slots of the withdrawn release, and earned none here.
         let rollout = &withdrawn.rollout;
@@ -79,10 +83,13 @@ pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
         return;
     }
     edit.put(Policy { release: copy.id.clone(), ..policy.body.clone() }, BumpRevision::Yes);
-    let Rollout { stage_index, stage_state, passed, dismissed, admitted, .. } = origin.body.rollout.clone();
+    let Rollout { stage_index, stage_state, passed, dismissed, admitted, late_pacing, open_boards, .. } =
+        origin.body.rollout.clone();
     (copy.rollout.stage_index, copy.rollout.passed) = (stage_index, passed);
     if stage_state == StageState::Passed {
         copy.rollout.stage_state = stage_state;
+        copy.rollout.late_pacing = late_pacing.map(|pacing| tidegate_model::LatePacing { trimmed: 0, ..pacing });
+        copy.rollout.open_boards = open_boards;
     }
     if is_paced {
         copy.rollout.dismissed = dismissed.union(admitted);

@@ -60,6 +60,7 @@ pub(super) fn opened_to_all(edit: &Edit, name: &ObjectRef) -> Option<ReleaseId> 
         let at = release.rollout.stage_opened_at.map_or(edit.now, |at| at.max(edit.now));
         is_on_offer(release)
             && tidegate_model::waitlist::of(release, policy).is_none()
+            && !tidegate_model::late_pacing::is_in_force(&release.rollout)
             && (release.next.is_some() && !tidegate_model::continuous::is_overtaken(release, policy)
                 || stages::is_unconstrained(release, policy, at)
                 || stages::is_opened_by_urgency(release, policy))
@@ -95,12 +96,19 @@ fn release_widens(edit: &Edit, before: &Release, after: &Release) -> bool {
             let held = new.held.clone();
             *new != Rollout { state: new.state, paused_at: new.paused_at, reason, flag, held, frozen_since, ..old.clone() }
         }
-        // A waitlist that comes back only keeps devices from the release.
+        // A waitlist or a pacing that comes back only keeps devices from the release.
         (RolloutState::Completed, RolloutState::Completed) if old.dismissed.is_empty() => {
-            *new != Rollout { dismissed: new.dismissed.clone(), ..old.clone() }
+            *new != Rollout { dismissed: new.dismissed.clone(), late_pacing: restored_pacing(old, new), ..old.clone() }
         }
+        (RolloutState::Paused, RolloutState::Paused) => *new != Rollout { late_pacing: restored_pacing(old, new), ..old.clone() },
         _ => old != new, // No other transition is a stop.
     }
+}
+
+/// The pacing of `old`, in force again if that of `new` is.
+fn restored_pacing(old: &Rollout, new: &Rollout) -> Option<tidegate_model::LatePacing> {
+    let is_in_force = tidegate_model::late_pacing::is_in_force(new);
+    old.late_pacing.map(|pacing| tidegate_model::LatePacing { is_replaced: pacing.is_replaced && !is_in_force, ..pacing })
 }
 
 /// Whether `new` offers a rollback that `old` does not.

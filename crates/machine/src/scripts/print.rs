@@ -154,6 +154,12 @@ fn cells_and_roster(rollout: &Rollout) -> String {
         let Outcomes { attempted, failed, .. } = rollout.evidence.stage;
         write!(out, " counted {failed} of {attempted} failed").unwrap();
     }
+    if let Some(pacing) = rollout.late_pacing {
+        write!(out, " paced since {}{}", secs(pacing.since), if pacing.is_replaced { " (replaced)" } else { "" }).unwrap();
+    }
+    if !rollout.open_boards.is_empty() {
+        write!(out, " open {:?}", rollout.open_boards).unwrap();
+    }
     if let Some(held) = &rollout.held {
         write!(out, " held {held}").unwrap();
     }

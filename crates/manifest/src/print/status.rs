@@ -60,6 +60,8 @@ fn rollout(map: Map, rollout: &Rollout) -> Map {
         .optional_instant("paused_at", rollout.paused_at)
         .optional_text("paused_total", some_span(rollout.paused_total))
         .optional("admitted", (rollout.admitted_max > 0).then(|| Value::number(tidegate_model::roster::size(rollout))))
+        .optional_instant("paced_since", rollout.late_pacing.map(|pacing| pacing.since))
+        .some_texts("open_boards", &rollout.open_boards)
         .some_texts("approvals", &rollout.approvals)
         .flag("gate_failed", rollout.gate_failed)
         .optional_text("revert_to", rollout.revert_to.as_ref())

@@ -123,6 +123,9 @@ encode_variants! {
         11 Follow { cohort },
         12 Dismiss(devices),
         13 SetHeld(held),
+        14 OpenBoards(boards),
+        15 EndPacing,
+        16 TrimRoster { keep },
     }
     Role { 1 Read, 2 Operate, 3 Admin, 4 Backup }
 }

@@ -4,6 +4,7 @@ use super::Canonical;
 use crate::controller_step::Lack;
 use crate::evidence::{Evidence, Outcomes};
 use crate::exposure::{Basis, Exposure, Proven, Ramp, RampStep};
+use crate::late_pacing::LatePacing;
 use crate::object::Stored;
 use crate::position::{Ppm, Salt};
 use crate::rollout::{Cell, CellState, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
@@ -69,12 +70,14 @@ impl Canonical for Rollout {
             state, salt, salt_origin, activated_at, stage_index, stage_state, stage_opened_at, stage_settled_at,
             stage_paused, passed, paused_at, paused_total, cells, admitted, admitted_max, approvals, gate_failed, revert_to,
             revert_share, open_barrier, was_completed, reason, flag;
-            frozen_since, acknowledged_at, dismissed, evidence, held
+            frozen_since, acknowledged_at, dismissed, evidence, held, late_pacing, open_boards
         }
         later(1, frozen_since.as_ref(), out);
         later(2, acknowledged_at.as_ref(), out);
         later(3, (!dismissed.is_empty()).then_some(dismissed), out);
         later(4, held.as_ref(), out);
+        later(5, late_pacing.as_ref(), out);
+        later(6, (!open_boards.is_empty()).then_some(open_boards), out);
         evidence.encode(out);
     }
 }
@@ -122,6 +125,7 @@ fn later<T: Canonical>(tag: u8, value: Option<&T>, out: &mut Vec<u8>) {
 
 encode_fields! {
     Outcomes { attempted, succeeded, failed, rolled_back, running, silent }
+    LatePacing { since, listed_at, is_replaced, trimmed }
     PassedStage { name, exposure }
     Proven { first, factor, soak }
     RampStep { offset, share }

@@ -37,6 +37,9 @@ oneof! {
         Follow("follow": Follow { cohort }),
         Dismiss("dismiss.devices"),
         SetHeld("set_held.held"),
+        OpenBoards("open_boards"),
+        EndPacing,
+        TrimRoster("trim_roster": TrimRoster { keep }),
     }
 }
 

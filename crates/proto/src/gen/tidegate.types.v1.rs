@@ -1241,6 +1241,28 @@ pub struct Rollout {
     /// Why it cannot progress.
     #[prost(message, optional, tag = "28")]
     pub held: ::core::option::Option<Held>,
+    /// Set while it goes on pacing after its last gate.
+    #[prost(message, optional, tag = "29")]
+    pub late_pacing: ::core::option::Option<LatePacing>,
+    /// The boards or models that have proven the release, so that their devices need no slot after the last gate.
+    #[prost(string, repeated, tag = "30")]
+    pub open_boards: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The state of a rollout that goes on pacing after its last gate.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LatePacing {
+    /// When that gate passed.
+    #[prost(int64, tag = "1")]
+    pub since_ms: i64,
+    /// When the completed rollout last got a new waitlist.
+    #[prost(int64, optional, tag = "2")]
+    pub listed_at_ms: ::core::option::Option<i64>,
+    /// Whether a later release has completed, and paces the devices in its place.
+    #[prost(bool, tag = "3")]
+    pub is_replaced: bool,
+    /// The slots that were deleted from the roster, because their devices no longer need them.
+    #[prost(uint32, tag = "4")]
+    pub trimmed: u32,
 }
 /// Why a rollout cannot progress.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2359,7 +2381,7 @@ pub struct Steer {
     pub expected_version: u64,
     #[prost(
         oneof = "steer::Step",
-        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
+        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26"
     )]
     pub step: ::core::option::Option<steer::Step>,
 }
@@ -2397,6 +2419,14 @@ pub mod steer {
         Dismiss(super::Dismiss),
         #[prost(message, tag = "23")]
         SetHeld(super::SetHeld),
+        /// Boards or models whose devices need no slot after the last gate.
+        #[prost(message, tag = "24")]
+        OpenBoards(super::StringSet),
+        /// The roster is full, so no device needs a slot any more.
+        #[prost(message, tag = "25")]
+        EndPacing(super::Unit),
+        #[prost(message, tag = "26")]
+        TrimRoster(super::TrimRoster),
     }
 }
 /// The bake begins.
@@ -2454,6 +2484,13 @@ pub struct Dismiss {
     /// Device keys.
     #[prost(string, repeated, tag = "1")]
     pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Deletes the slots of a completed rollout whose devices have finished, or whose board is open.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TrimRoster {
+    /// The keys of the devices that still need theirs.
+    #[prost(string, repeated, tag = "1")]
+    pub keep: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Records that the rollout cannot progress, or that it progresses again.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -3,7 +3,7 @@
 use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::Attempt;
 use tidegate_fleet::bucket::end_of;
-use tidegate_model::{DeviceFacts as _, pacing};
+use tidegate_model::{DeviceFacts as _, late_pacing, pacing};
 
 use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Proof, Scope, Standing, Timing};
@@ -47,7 +47,7 @@ impl Rules {
             self.dismissal_entries(row, labels, emit);
         }
         let began_in = row.attempt.and_then(|attempt| attempt.first_in).unwrap_or(self.index);
-        let is_admitted = is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning));
+        let is_admitted = is_member && !self.is_left_out(row) && (self.admits_at_end(row) || slot == Some(Slot::Returning));
         let scope = if !is_admitted && !self.keeps_slot(row) || self.has_left_early(timing, row) {
             Scope::Outside
         } else if self.is_inherited(row) {
@@ -156,7 +156,8 @@ impl Rules {
     }
 
     pub(super) fn details_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Details {
-        Details { slices: self.slices_of(row, labels), traits: self.traits_of(row, labels), is_present: self.is_present(row) }
+        let (slices, traits) = (self.slices_of(row, labels), self.traits_of(row, labels));
+        Details { slices, traits, is_present: self.is_present(row), claim: row.claim }
     }
 
     /// The device's state, if its slot may be reassigned or has been.
@@ -179,12 +180,13 @@ impl Rules {
     }
 
     pub(super) fn is_present(&self, row: &DeviceRow<'_>) -> bool {
-        self.timing.is_some() && row.known.seen.is_some_and(|seen| seen.at > self.lease_terms.0)
+        self.timing.is_some() && row.known.seen.is_some_and(|seen| seen.at > self.present_since)
     }
 
     pub(super) fn slices_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Slices {
         Slices {
             model: row.known.attribute(MODEL_ATTRIBUTE).filter(|_| self.timing.is_some()).map(|model| labels.intern(model)),
+            board: self.paces_late.then(|| labels.intern(late_pacing::board_of(|name| row.known.attribute(name)))),
             is_windowed: self.windows.as_ref().is_some_and(|windows| windows.restricts(&row.known)),
             is_carried: self.is_carried(row),
         }

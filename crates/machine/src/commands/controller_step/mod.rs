@@ -48,6 +48,9 @@ pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), C
         StepAction::Admit { devices, size } => roster::admit(edit, &context, devices, *size),
         StepAction::Dismiss(devices) => roster::dismiss(edit, &context, devices),
         StepAction::SetHeld(held) => held::set_held(edit, &context, held.as_ref()),
+        StepAction::OpenBoards(boards) => roster::open_boards(edit, &context, boards),
+        StepAction::EndPacing => roster::end_pacing(edit, &context),
+        StepAction::TrimRoster { keep } => roster::trim(edit, &context, keep),
         StepAction::Complete => complete(edit, &context),
     }
 }

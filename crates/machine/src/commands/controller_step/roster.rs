@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, board, limits, pacing};
+use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, board, late_pacing, limits, pacing};
 
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
 use crate::rejection::Cause;
-use crate::settings::EXPOSURE_RULES;
+use crate::settings::{EXPOSURE_RULES, SAFE_DEFAULTS};
 use crate::{roster, stages};
 
 /// Admits devices, up to `size`. Does not change the revision.
@@ -21,7 +21,8 @@ pub(super) fn admit(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<D
         context.require_open_stage(edit)?;
     }
     let stage = stages::current_stage(context.body(), context.policy());
-    let stage = stage.filter(|stage| stage.exposure.needs_roster() || stage.tops_up_share());
+    let is_late = context.rollout().late_pacing.is_some();
+    let stage = stage.filter(|stage| stage.exposure.needs_roster() || stage.tops_up_share() || is_late);
     let Some(Stage { exposure, .. }) = stage else {
         return Err(context.illegal("its current stage has no roster"));
     };
@@ -54,10 +55,14 @@ pub(super) fn dismiss(edit: &mut Edit, context: &StepContext, devices: &BTreeSet
     if !is_waitlist {
         context.require_open_stage(edit)?;
     }
-    if !stages::current_stage(context.body(), context.policy()).is_some_and(Stage::reassigns_slots) {
+    if !is_waitlist && !stages::current_stage(context.body(), context.policy()).is_some_and(Stage::reassigns_slots) {
         return Err(context.illegal("its current stage does not reassign slots"));
     }
     let mut release = context.body().clone();
+    let is_new_list = release.rollout.was_completed && release.rollout.dismissed.is_empty();
+    if let Some(pacing) = release.rollout.late_pacing.as_mut().filter(|_| is_new_list) {
+        pacing.listed_at = Some(edit.now);
+    }
     for key in devices {
         if release.rollout.admitted.remove(key).is_none() && !is_waitlist {
             return Err(context.illegal(format!("device {key} is not on the roster")));
@@ -75,7 +80,53 @@ pub(super) fn dismiss(edit: &mut Edit, context: &StepContext, devices: &BTreeSet
     Ok(())
 }
 
-/// Offers the release to the devices on its waitlist. Does not change the revision.
+/// Opens boards that have proven the release. Does not change the revision.
+pub(super) fn open_boards(edit: &mut Edit, context: &StepContext, boards: &BTreeSet<String>) -> Result<(), Cause> {
+    if !context.has_open_waitlist(edit) {
+        context.require_open_stage(edit)?;
+    }
+    if edit.settings.cluster_version < SAFE_DEFAULTS || !late_pacing::is_part_of(context.policy()) {
+        return Err(context.illegal("its policy paces no device after its last gate"));
+    }
+    let mut release = context.body().clone();
+    release.rollout.open_boards.extend(boards.iter().cloned());
+    if release.rollout.open_boards.len() > limits::OPEN_BOARDS_MAX {
+        return Err(context.illegal(format!("at most {} boards may be open", limits::OPEN_BOARDS_MAX)));
+    }
+    edit.put(release, BumpRevision::No);
+    Ok(())
+}
+
+/// Deletes all slots except those of `keep`. Does not change the revision.
+pub(super) fn trim(edit: &mut Edit, context: &StepContext, keep: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
+    let mut release = context.body().clone();
+    let rollout = &mut release.rollout;
+    let size = u32::try_from(tidegate_model::roster::size(rollout)).unwrap_or(u32::MAX);
+    let is_spent = rollout.was_completed && rollout.dismissed.is_empty();
+    let Some(pacing) = rollout.late_pacing.as_mut().filter(|_| is_spent) else {
+        return Err(context.illegal("it has not completed, or has a waitlist"));
+    };
+    rollout.admitted = keep.iter().filter(|key| rollout.admitted.contains(*key)).cloned().collect();
+    pacing.trimmed = size.saturating_sub(u32::try_from(rollout.admitted.len()).unwrap_or(u32::MAX));
+    rollout.admitted_max = size;
+    edit.put(release, BumpRevision::No);
+    Ok(())
+}
+
+/// Offers the release to all devices after its last gate. Does not change the revision.
+pub(super) fn end_pacing(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
+    let is_full = roster::slots(context.rollout()) >= limits::DEVICE_KEYS_MAX;
+    if !(is_full && context.has_open_waitlist(edit) && context.rollout().late_pacing.is_some()) {
+        return Err(context.illegal("it has no full roster after its last gate"));
+    }
+    let mut release = context.body().clone();
+    crate::commands::waitlist::end(&mut release.rollout, context.policy());
+    crate::commands::late_pacing::end(&mut release.rollout);
+    edit.put(release, BumpRevision::No);
+    Ok(())
+}
+
+/// Empties the waitlist. Does not change the revision.
 pub(super) fn end_waitlist(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
     if context.rollout().dismissed.is_empty() {
         return Err(context.illegal("its last stage has passed"));
@@ -90,7 +141,8 @@ pub(super) fn end_waitlist(edit: &mut Edit, context: &StepContext) -> Result<(),
 fn refuse_unregistered(edit: &Edit, context: &StepContext, devices: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
     let (product, cohort) = (&context.body().product, &context.body().cohort);
     let takes_all = edit.settings.cluster_version >= EXPOSURE_RULES
-        && stages::current_stage(context.body(), context.policy()).is_some_and(pacing::samples_all_targets);
+        && stages::current_stage(context.body(), context.policy()).is_some_and(pacing::samples_all_targets)
+        || context.rollout().late_pacing.is_some();
     let has_registered = !takes_all && edit.index().devices(&ObjectRef::Cohort(product.clone(), cohort.clone())) > 0;
     // A record names a group such as `beta`, and the device's board selects the cohort below it.
     let parent = board::without_board(edit.before(), product, cohort);

@@ -1,6 +1,6 @@
 //! Manually passes the current stage, or one of its cells. It skips the gate; nothing else does.
 
-use tidegate_model::{CellState, Policy, RolloutState, waitlist};
+use tidegate_model::{CellState, Policy, RolloutState, late_pacing, waitlist};
 
 use super::TransitionRequest;
 use crate::commands::stage_change::{self, PassedBy};
@@ -10,15 +10,17 @@ use crate::lifecycle::{Action, Step};
 use crate::rejection::Cause;
 use crate::stages::{self, SubStatus};
 
-/// Passes the stage or one listed cell, or ends the waitlist.
+/// Passes the stage or one listed cell, or ends the pacing after the last gate.
 pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Option<&str>) -> Result<(), Cause> {
     let policy = edit.policy_of(request.body());
     if let Some(domain) = domain {
         check_listed(request, &policy.body, domain)?;
     }
-    if request.body().rollout.state != RolloutState::Paused && waitlist::of(request.body(), &policy.body).is_some() {
+    let is_paced = waitlist::of(request.body(), &policy.body).is_some() || late_pacing::is_in_force(&request.body().rollout);
+    if request.body().rollout.state != RolloutState::Paused && is_paced {
         let mut release = request.moved(Step::Stays);
         crate::commands::waitlist::end(&mut release.rollout, &policy.body);
+        crate::commands::late_pacing::end(&mut release.rollout);
         edit.put(release, BumpRevision::Yes);
         return Ok(());
     }

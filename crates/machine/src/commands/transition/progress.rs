@@ -3,7 +3,7 @@
 use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, RolloutState, StageState};
 
 use super::TransitionRequest;
-use crate::commands::{stage_change, waitlist};
+use crate::commands::{late_pacing, stage_change, waitlist};
 use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::Action;
 use crate::rejection::{Cause, Code};
@@ -103,6 +103,7 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     release.rollout.was_completed = true;
     release.rollout.frozen_since = None;
     waitlist::take_over(edit, &release);
+    late_pacing::replace_earlier(edit, &release);
     edit.put(release, BumpRevision::Yes);
     Ok(())
 }

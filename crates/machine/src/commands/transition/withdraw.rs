@@ -84,6 +84,7 @@ fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first
 
 /// Ends a rollout permanently.
 pub(crate) fn roll_back(edit: &mut Edit, release: &mut Release, reason: String) {
+    crate::commands::late_pacing::restore_earlier(edit, release);
     crate::commands::waitlist::hand_back(edit, release);
     progress::end_pause(edit, release);
     stage_change::clear_held(&mut release.rollout);

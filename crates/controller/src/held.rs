@@ -24,12 +24,6 @@ use crate::status::Cause;
 
 const OUTAGE: &str = "possible outage: devices have stopped checking, also those that are not updating";
 
-/// Whether the rollout is held because its devices report nothing or have stopped checking. The release may be the cause.
-#[must_use]
-pub fn is_held_for_silence(release: &Release) -> bool {
-    release.rollout.held().is_some_and(|held| held.is_for_silence())
-}
-
 /// Why a rollout is held.
 pub(crate) struct Finding {
     /// The problem, and how to investigate it.

@@ -62,7 +62,6 @@ pub use failure::Failure;
 pub use gate::{Verdict, requires_devices};
 pub use gate_counts::Counts;
 pub use grace::{Outage, is_any_rollout_gated};
-pub use held::is_held_for_silence;
 pub use hold_origin::HoldOrigin;
 pub use isolation::held as held_values;
 pub use metrics::{MetricComparison, MetricVerdict, format_metric};

@@ -107,7 +107,7 @@ fn without_data_a_stage_neither_grows_nor_passes_and_continues_when_there_is_som
         assert_eq!(play(&mut runner, 3 * 60, result).len(), first);
         assert_eq!(cause(&mut runner), Cause::QueryUnavailable);
         assert!(runner.release("r1").rollout.held().is_some_and(|held| held.message.contains(named)));
-        assert!(!tidegate_controller::is_held_for_silence(runner.release("r1")), "the devices are not to blame");
+        assert!(!runner.release("r1").rollout.is_held_for_silence(), "the devices are not to blame");
         play(&mut runner, 8 * 60, &values(&[0.0]));
         runner.expect("r1", "Completed all -");
     }

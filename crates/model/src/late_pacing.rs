@@ -12,19 +12,6 @@ pub const CANARIES: u32 = 10;
 /// The slots that each proven device earns.
 pub const SLOTS_PER_PROOF: u32 = 3;
 
-/// The state of a rollout that goes on pacing after its last gate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LatePacing {
-    /// When that gate passed.
-    pub since: Timestamp,
-    /// When the completed rollout last got a new waitlist. Until then, few checks of its devices were logged.
-    pub listed_at: Option<Timestamp>,
-    /// Whether a later release has completed, and paces the devices in its place.
-    pub is_replaced: bool,
-    /// The slots that were deleted from the roster, because their devices no longer need them.
-    pub trimmed: u32,
-}
-
 /// The board of a device, or else its model. Devices that report neither share the empty name.
 pub fn board_of<'a>(attribute: impl Fn(&str) -> Option<&'a str>) -> &'a str {
     Hardware(attribute).boards().next().unwrap_or_default()

@@ -104,7 +104,6 @@ pub use ids::{
 pub use invalid::Invalid;
 pub use joining::JoinRole;
 pub use kind::{ObjectBody, ObjectSpec};
-pub use late_pacing::LatePacing;
 pub use manifest::{AppliedFields, Manager, Manifest, OnCreate};
 pub use object::{Document, Object, Spec, Stored, StoredBody};
 pub use operation::{Operation, OperationStatus};
@@ -120,7 +119,7 @@ pub use resolve::{full_files, is_recalled, policy_of, stage_of, version_of};
 pub use retention::{PruneReleases, RetentionChange, RetentionRule};
 pub use role::Role;
 pub use rollback::{Rollback, RollbackSettings, RollbackSettingsChange};
-pub use rollout::{Cell, CellState, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
+pub use rollout::{Cell, CellState, LatePacing, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
 pub use selector::{DeviceFacts, Selector};
 pub use time::{Span, Timestamp};
 pub use trust::{

@@ -7,7 +7,6 @@ use crate::evidence::Evidence;
 use crate::exposure::Exposure;
 use crate::held::Held;
 use crate::ids::{DeviceKey, Principal, ReleaseId};
-use crate::late_pacing::LatePacing;
 use crate::named_enum;
 use crate::position::{Ppm, Salt};
 use crate::time::{Span, Timestamp};
@@ -78,6 +77,19 @@ pub struct Rollout {
     pub late_pacing: Option<LatePacing>,
     /// The boards that have proven the release, so that their devices need no slot after the last gate.
     pub open_boards: BTreeSet<String>,
+}
+
+/// The state of a rollout that goes on pacing after its last gate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LatePacing {
+    /// When that gate passed.
+    pub since: Timestamp,
+    /// When the completed rollout last got a new waitlist. Until then, few checks of its devices were logged.
+    pub listed_at: Option<Timestamp>,
+    /// Whether a later release has completed, and paces the devices in its place.
+    pub is_replaced: bool,
+    /// The slots that were deleted from the roster, because their devices no longer need them.
+    pub trimmed: u32,
 }
 
 named_enum! {
@@ -237,6 +249,12 @@ impl Rollout {
         let has_waitlist =
             self.state == RolloutState::Completed && self.stage_state == StageState::Passed && !self.dismissed.is_empty();
         self.held.clone().filter(|_| self.state == RolloutState::Active || has_waitlist)
+    }
+
+    /// Whether it is held because its devices report nothing or have stopped checking. The release may be the cause.
+    #[must_use]
+    pub fn is_held_for_silence(&self) -> bool {
+        self.held().is_some_and(|held| held.is_for_silence())
     }
 
     /// True while the trigger of an active rollout has not fired at `now`.

@@ -103,7 +103,7 @@ impl Learned {
     /// No longer an interval than `before`, while devices hold the release that have missed a deadline which others met. A new
     /// measurement must not end that hold.
     pub(crate) fn keeping_hold(self, before: Option<Self>, fleet_state: &FleetState, release: &Release) -> Self {
-        let is_held = crate::is_held_for_silence(release);
+        let is_held = release.rollout.is_held_for_silence();
         let before = before.filter(|_| is_held && install_time(fleet_state, &release.id, INSTALL_PERCENTILE).is_some());
         let kept = before.and_then(|before| before.check_interval.min(self.check_interval));
         Self { check_interval: kept.or(self.check_interval), ..self }

@@ -178,7 +178,7 @@ fn weak_proof(labels: &Labels, entries: impl Iterator<Item = (Entry, u64)> + Clo
 
 /// Whether a release was stopped for a fault, or may have been. The rollout's own devices still show an outage while it is held.
 pub(super) fn is_stopped(catalog: &Catalog, rules: &Rules, release: &str) -> bool {
-    let loses_devices = |it: &Release| it.id != rules.release && crate::is_held_for_silence(it);
+    let loses_devices = |it: &Release| it.id != rules.release && it.rollout.is_held_for_silence();
     catalog.releases().get(release).is_some_and(|stored| match stored.body.rollout.state {
         RolloutState::Paused => true,
         RolloutState::RolledBack => !withdrawal::is_superseded_healthy(&stored.body),

@@ -4,7 +4,7 @@ use tidegate_model::{
     Exposure, LatePacing, Policy, Release, ReleaseId, Rollout, RolloutState, late_pacing, limits, pacing, waitlist,
 };
 
-use crate::commands::stage_change;
+use crate::commands::held;
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
 use crate::roster;
@@ -41,7 +41,7 @@ pub(crate) fn replace_earlier(edit: &mut Edit, completed: &Release) {
     for mut earlier in others(edit, completed, is_replaced) {
         earlier.rollout.late_pacing.iter_mut().for_each(|pacing| pacing.is_replaced = true);
         earlier.rollout.dismissed.clear();
-        stage_change::clear_held(&mut earlier.rollout);
+        held::clear(&mut earlier.rollout);
         edit.put(earlier, BumpRevision::No);
     }
 }

@@ -5,6 +5,7 @@ mod cascade_delete;
 mod control;
 mod controller_step;
 mod delete;
+mod held;
 mod late_pacing;
 mod overtaken;
 mod product_trust;

@@ -5,6 +5,7 @@ use tidegate_model::{
     pacing, waitlist,
 };
 
+use crate::commands::held;
 use crate::edit::Edit;
 use crate::settings::{EXPOSURE_RULES, SAFE_DEFAULTS};
 use crate::stages::EMPTY_STAGE;
@@ -28,7 +29,7 @@ pub(crate) fn open_stage(release: &mut Release, policy: &Policy, index: usize, o
     rollout.stage_settled_at = None;
     rollout.stage_paused = Span::ZERO;
     rollout.approvals.clear();
-    clear_held(rollout);
+    held::clear(rollout);
     rollout.evidence = Evidence::default();
     let domains = policy.stages.get(index).and_then(|stage| stage.domains.as_ref());
     rollout.cells =
@@ -49,7 +50,7 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         rollout.passed.push(PassedStage { name: stage.name.clone(), exposure });
     }
     rollout.cells.values_mut().for_each(pass);
-    clear_held(rollout);
+    held::clear(rollout);
     let next = index.saturating_add(1);
     if next < policy.stages.len() {
         let has_ceiling = edit.settings.cluster_version >= SAFE_DEFAULTS && pacing::ceiling(policy, index).is_some();
@@ -163,12 +164,6 @@ pub(crate) fn clear_empty_stage(rollout: &mut Rollout) {
     if rollout.reason == EMPTY_STAGE && !rollout.cells.values().any(is_empty) {
         rollout.reason.clear();
     }
-}
-
-/// Ends its hold, if it has one.
-pub(crate) fn clear_held(rollout: &mut Rollout) {
-    rollout.held = None;
-    crate::legacy_held::clear(rollout);
 }
 
 /// Excludes an interval from the ramps and bakes that had started by then.

@@ -99,7 +99,7 @@ pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
 fn clear(rollout: &mut Rollout) {
     let has_waitlist = rollout.stage_state == StageState::Passed && !rollout.dismissed.is_empty();
     if rollout.state == RolloutState::Active || rollout.state == RolloutState::Completed && has_waitlist {
-        super::stage_change::clear_held(rollout);
+        super::held::clear(rollout);
     }
     rollout.dismissed.clear();
 }

@@ -4,10 +4,9 @@ use super::Canonical;
 use crate::controller_step::Lack;
 use crate::evidence::{Evidence, Outcomes};
 use crate::exposure::{Basis, Exposure, Proven, Ramp, RampStep};
-use crate::late_pacing::LatePacing;
 use crate::object::Stored;
 use crate::position::{Ppm, Salt};
-use crate::rollout::{Cell, CellState, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
+use crate::rollout::{Cell, CellState, LatePacing, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
 use crate::time::{Span, Timestamp};
 use crate::version::{DottedVersion, VersionScheme, VersionText};
 

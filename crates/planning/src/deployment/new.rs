@@ -47,7 +47,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
     }
     if becomes_latest && !wanted.supersede {
-        let are_silent = |it: &&Release| tidegate_controller::is_held_for_silence(it);
+        let are_silent = |it: &&Release| it.rollout.is_held_for_silence();
         let held = graph::published(cx.catalog, target).into_iter().filter(are_silent);
         plan.notices.extend(held.map(|held| Notice::OvertakesHeld(held.id.clone())));
     }

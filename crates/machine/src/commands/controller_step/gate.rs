@@ -6,6 +6,7 @@ use tidegate_model::{
 };
 
 use super::StepContext;
+use crate::commands::held;
 use crate::commands::stage_change::{self, PassedBy};
 use crate::commands::{overtaken, rollback, transition};
 use crate::edit::{BumpRevision, Edit};
@@ -147,7 +148,7 @@ pub(super) fn fail(
         }
         mark_failed(&mut release.rollout, context, domain)?;
     }
-    stage_change::clear_held(&mut release.rollout);
+    held::clear(&mut release.rollout);
     release.rollout.gate_failed = true;
     release.rollout.evidence = evidence.clone();
     match context.policy().on_gate_fail {

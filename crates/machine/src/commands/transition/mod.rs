@@ -19,7 +19,7 @@ use std::sync::Arc;
 use tidegate_model::{DeviceKey, Invalid, ObjectRef, Release, ReleaseId, RolloutState, Stored, Transition, Verb, limits};
 
 use crate::commands::delete;
-use crate::commands::stage_change;
+use crate::commands::held;
 use crate::edit::Edit;
 use crate::lifecycle::{Action, Step, step_of};
 use crate::outcome::WarningCode;
@@ -101,7 +101,7 @@ impl TransitionRequest {
         let mut release = self.body().clone();
         if let Step::To(state) = step {
             release.rollout.state = state;
-            stage_change::clear_held(&mut release.rollout);
+            held::clear(&mut release.rollout);
         }
         release.rollout.reason.clone_from(&self.reason);
         release

@@ -3,7 +3,7 @@
 use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, RolloutState, StageState};
 
 use super::TransitionRequest;
-use crate::commands::{late_pacing, stage_change, waitlist};
+use crate::commands::{held, late_pacing, stage_change, waitlist};
 use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::Action;
 use crate::rejection::{Cause, Code};
@@ -27,7 +27,7 @@ pub(super) fn pause(edit: &mut Edit, request: &TransitionRequest) -> Result<(), 
 pub(crate) fn halt(edit: &Edit, release: &mut Release, reason: String) {
     let rollout = &mut release.rollout;
     (rollout.state, rollout.paused_at, rollout.reason) = (RolloutState::Paused, Some(edit.now), reason);
-    stage_change::clear_held(rollout);
+    held::clear(rollout);
 }
 
 /// PAUSED -> ACTIVE or COMPLETED, with the same salt, stage and exposure. Ramps and bakes resume where they stopped.

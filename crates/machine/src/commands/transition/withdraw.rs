@@ -3,7 +3,7 @@
 use tidegate_model::{ObjectRef, Ppm, Release, ReleaseId, RolloutState, withdrawal};
 
 use super::{TransitionRequest, progress};
-use crate::commands::stage_change;
+use crate::commands::held;
 use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::lifecycle::{Action, Step};
@@ -87,7 +87,7 @@ pub(crate) fn roll_back(edit: &mut Edit, release: &mut Release, reason: String) 
     crate::commands::late_pacing::restore_earlier(edit, release);
     crate::commands::waitlist::hand_back(edit, release);
     progress::end_pause(edit, release);
-    stage_change::clear_held(&mut release.rollout);
+    held::clear(&mut release.rollout);
     release.rollout.frozen_since = None;
     release.rollout.state = RolloutState::RolledBack;
     release.rollout.reason = reason;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidegate_eligibility::{Premises, Query, Request, Snapshot, Stamp, decide_under};
+use tidegate_eligibility::{Premises, Query, Request, RequiredReleases, Snapshot, Stamp, decide_under};
 use tidegate_fleet::EventKind::{self, Rebooting, Succeeded};
 use tidegate_fleet::Finished;
 use tidegate_model::{
@@ -11,7 +11,7 @@ use tidegate_model::{
 };
 
 use crate::continuous::continuous;
-use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, START, WITHDRAW, hold, key, os, percent, release, release_id};
+use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, START, WITHDRAW, hold, key, os, percent, release, release_id, texts};
 use crate::waitlist::of_devices;
 
 fn built_in(release: &str) -> Policy {
@@ -29,9 +29,13 @@ fn shares(percents: &[u32]) -> Policy {
 }
 
 fn decision(runner: &Runner, request: &Request<'_>, premises: Premises) -> Option<String> {
+    answer(runner, request, Query::Update, premises)
+}
+
+fn answer(runner: &Runner, request: &Request<'_>, query: Query<'_>, premises: Premises) -> Option<String> {
     let stamp = Stamp { config_version: runner.state.config_version(), epoch: 1, applied_index: 1 };
     let snapshot = Snapshot::of(runner.state.catalog(), stamp);
-    Some(decide_under(&snapshot, request, Query::Update, premises, runner.now).target?.release?.to_string())
+    Some(decide_under(&snapshot, request, query, premises, runner.now).target?.release?.to_string())
 }
 
 /// What a device on `r0` with this board is offered.
@@ -165,9 +169,12 @@ fn a_release_is_not_paced_if_the_operator_asks_for_all_devices() {
 
 /// One device has completed `r1` and then `r2`.
 fn replaced(is_required: bool) -> Runner {
+    both_completed(ReleaseSpec { required: is_required, ..release(1) })
+}
+
+fn both_completed(changed: ReleaseSpec) -> Runner {
     let mut runner = Runner::new();
-    let first = ReleaseSpec { required: is_required, ..release(1) };
-    runner.apply(vec![Spec::Release(Box::new(first)), Spec::Policy(built_in("r1")), Spec::Policy(built_in("r2"))]);
+    runner.apply(vec![Spec::Release(Box::new(changed)), Spec::Policy(built_in("r1")), Spec::Policy(built_in("r2"))]);
     play(runner.act("r1", PUBLISH), "r1", (0..1, "bench"), 6, Succeeded);
     runner.act("r2", PUBLISH);
     for _ in 0..6 {
@@ -189,6 +196,18 @@ fn a_device_that_waits_for_the_newest_release_gets_no_earlier_one_and_a_withdraw
     assert_eq!(offer(&runner, 100, "field"), None);
     assert_eq!(offer(runner.act("r2", WITHDRAW), 100, "field"), None);
     assert_eq!(play(&mut runner, "r1", (100..250, "field"), 6, Rebooting).len(), 10);
+}
+
+#[test]
+fn a_device_that_cannot_install_the_newest_release_does_not_wait_for_it() {
+    let mut second = release(2);
+    second.requirement.attributes.insert("board".to_owned(), texts(&["bench"]));
+    let mut runner = both_completed(second);
+    assert_eq!(offer(&runner, 100, "field").as_deref(), Some("r1"));
+    let unplaced = Request { product: "os", device: Some("d100"), attributes: &[("board", "field")], ..Request::default() };
+    let query = Query::UpdateFromAnyVersion { required: RequiredReleases::Install, can_install: &|_| true };
+    assert_eq!(answer(&runner, &unplaced, query, Premises::default()).as_deref(), Some("r1"));
+    assert_eq!(offer(runner.act_because("r2", Verb::Pause, "suspect"), 100, "field").as_deref(), Some("r1"));
 }
 
 #[test]

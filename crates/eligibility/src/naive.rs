@@ -133,7 +133,7 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     for (release, verdict) in &verdicts {
         tested += 1;
         let lacks_slot = verdict.is_err_and(|it| it.reason == Reason::NotInPhase || tested == 1 && it.reason == Reason::Paused);
-        is_waitlisted |= lacks_slot && held.is_none() && device.is_waitlisted(&release.body);
+        is_waitlisted |= lacks_slot && held.is_none() && device.awaits_slot(&release.body);
         let Ok(mut as_critical) = *verdict else { continue };
         if is_waitlisted && device.needs_slot(&release.body) {
             let Ok(only_as_critical) = device.without_slot(&release.body) else { continue };

@@ -130,6 +130,11 @@ fn a_widened_release_that_cuts_off_new_devices_of_a_passed_stage_is_paused() {
 }
 
 #[test]
+fn a_paused_release_keeps_no_earlier_one_from_devices_that_it_does_not_fit() {
+    assert_passes(4_910);
+}
+
+#[test]
 fn a_hold_outlasts_an_outage_of_its_control_group() {
     assert_passes(14_501);
 }

@@ -59,7 +59,7 @@ pub(super) fn decide<'s>(
         if context.version.is_none() && may_be_installed(context, node) {
             return revert::from(context, active, node, &mut Tracer(None)).unwrap_or(failure.into());
         }
-        is_waitlisted |= phase::is_waitlisted(context, &node.view);
+        is_waitlisted |= check::awaits_slot(context, &node.view);
     }
     revert::decide(context, active, &mut Tracer(None)).unwrap_or_else(|| highest.map_or(Reason::UpToDate.into(), Answer::from))
 }

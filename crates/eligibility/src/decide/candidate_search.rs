@@ -74,7 +74,7 @@ impl Search {
                     self.needs_user = self.needs_user.or(Some(node));
                 }
                 let lacks_slot = failure.reason == Reason::NotInPhase || is_highest && failure.reason == Reason::Paused;
-                self.is_waitlisted |= lacks_slot && self.held.is_none() && phase::is_waitlisted(context, &candidate.view);
+                self.is_waitlisted |= lacks_slot && self.held.is_none() && check::awaits_slot(context, &candidate.view);
             }
         }
         match (&self.target, &self.held) {

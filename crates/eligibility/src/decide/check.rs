@@ -45,6 +45,11 @@ pub(super) fn with_soft_holds(context: &Context<'_, '_>, active: &Active, node: 
     Ok(test_holds(context, active, &node.view)? || past_checks)
 }
 
+/// Whether the device waits for a slot of this release. It will never get one of a release that it cannot install.
+pub(super) fn awaits_slot(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
+    phase::is_waitlisted(context, view) && compatible(context, view).is_ok() && from_version(context, view).is_ok()
+}
+
 /// Checks 1 to 6. Only the latest release can wait for its trigger.
 pub(super) fn before_compatibility(context: &Context<'_, '_>, node: &Node) -> Result<(), Failure> {
     let view = &node.view;

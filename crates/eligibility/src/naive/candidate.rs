@@ -24,11 +24,8 @@ impl Device<'_> {
         // 8 to 10
         self.fits(bundle, &[&bundle.requires, &release.requirement])?;
         // 11
-        if let (Some(text), Some(version)) = (&release.version_requirement, self.reported_version()) {
-            let requirement = self.product.scheme().requirement(text);
-            if !requirement.is_ok_and(|requirement| requirement.accepts(&version)) {
-                return Err(Reason::IncompatibleFromVersion.into());
-            }
+        if !self.has_accepted_version(release) {
+            return Err(Reason::IncompatibleFromVersion.into());
         }
         // 12
         let mut as_critical = self.not_held_by_limited(release)?;
@@ -77,7 +74,17 @@ impl Device<'_> {
         self.next(candidate).is_none() || tidegate_model::continuous::is_overtaken(&candidate.body, &self.policy(&candidate.body))
     }
 
-    pub(crate) fn is_waitlisted(&self, release: &Release) -> bool {
+    fn has_accepted_version(&self, release: &Release) -> bool {
+        let (Some(text), Some(version)) = (&release.version_requirement, self.reported_version()) else { return true };
+        self.product.scheme().requirement(text).is_ok_and(|requirement| requirement.accepts(&version))
+    }
+
+    pub(crate) fn awaits_slot(&self, release: &Release) -> bool {
+        let fits = |bundle: &Bundle| self.fits(bundle, &[&bundle.requires, &release.requirement]).is_ok();
+        self.is_waitlisted(release) && self.known_bundle(&release.bundle).is_some_and(fits) && self.has_accepted_version(release)
+    }
+
+    fn is_waitlisted(&self, release: &Release) -> bool {
         let waitlist = tidegate_model::waitlist::of(release, &self.policy(release));
         waitlist.into_iter().flatten().any(|device| Some(device.as_str()) == self.key())
             || tidegate_model::late_pacing::is_in_force(&release.rollout)

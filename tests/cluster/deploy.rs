@@ -184,9 +184,30 @@ async fn a_stage_too_small_for_one_device_pauses_on_failure() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_fault_of_a_small_slice_fails_the_wait_once_the_others_are_done() {
+    let site = Site::start("").await;
+    let model = |number| if number < 20 { "akita" } else { "husky" };
+    let device =
+        |number| format!("--- {{kind: device, id: d{number}, product: app, attributes: {{model: {}}}}}\n", model(number));
+    site.cluster.apply(&String::from_iter((0..24).map(device))).await;
+    site.run(&format!("{DEPLOY} --stages all=100 --bake 10s --no-wait"), 0).await;
+    for number in 0..24 {
+        site.report(&format!("d{number}"), if number < 20 { "succeeded" } else { "rolled_back_locally" }).await;
+    }
+    let (_, err) = site.run("rollout wait app-2.0.0", 1).await;
+    assert_has(&err, &["has not reached all its targets", "4 of 4 devices with model husky failed"]);
+    let status = site.status().await;
+    let failures = status["progress"]["findings"].as_array().and_then(|all| all.iter().find(|it| it["test"] == "failures"));
+    let expected = json!({"test": "failures", "domain": null, "slice": null, "counted": 0, "devices": 20,
+        "limit": "1% tolerated, 10% unacceptable", "verdict": "GO"});
+    assert_eq!((&status["state"], failures), (&json!("COMPLETED"), Some(&expected)), "{status}");
+    assert_has(&site.run("status", 0).await.0, &["model husky"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_default_policy_of_the_cohort_wins() {
     let site = Site::start("").await;
-    assert_has(&site.run(&format!("{DEPLOY} --dry-run"), 0).await.0, &["proven", "adaptive: true", "bake: 15m"]);
+    assert_has(&site.run(&format!("{DEPLOY} --dry-run"), 0).await.0, &["proven", "tolerate_percent: 1", "bake: 15m"]);
     site.introduce(&ACTIVE).await;
     assert_has(&site.run(&format!("{DEPLOY} --max-failure-percent 5 --dry-run"), 0).await.0, &["min_sample: 1"]);
     site.cluster.apply(LAB_FIRST).await;

@@ -55,7 +55,7 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
     let check = |number: u32| json!({"product": "app", "device": format!("d{number}"), "release": "r0"});
     edge.wait_for_reason(&check(1), "NOT_IN_PHASE", TIMEOUT).await;
     let mut device = Device::new(&edge.device);
-    for number in 2..=6 {
+    for number in 2..=3 {
         device.check(&check(number), Duration::from_secs(5)).await.expect("it answers");
     }
     wait::until("three devices that only the edge has seen", TIMEOUT, || async {

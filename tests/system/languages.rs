@@ -83,5 +83,5 @@ async fn python_starts_the_same_rollout_as_the_cli() {
         serde_json::from_str::<serde_json::Value>(&policy).expect("the policy is JSON")["stages"].take()
     };
     assert_eq!(stages("py-1.0.0").await, stages("cli-1.0.0").await);
-    assert_eq!(stages("py-1.0.0").await[0]["gate"]["adaptive"], true);
+    assert_eq!(stages("py-1.0.0").await[0]["gate"]["tolerate_percent"], 1);
 }

@@ -81,6 +81,7 @@ fn select<'a>(
             || tidegate_model::waitlist::is_watched(catalog, body)
             || statuses.is_rolling_back(body)
             || statuses.is_failing(body)
+            || statuses.leaves_slice_behind(body)
             || statuses.refusal_by_agents(body).is_some()
             || statuses.stuck_slots(body).is_some())
             && is_of_product(body)

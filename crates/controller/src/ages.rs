@@ -11,11 +11,10 @@ use tidegate_fleet::limits::DEADLINE_BUCKET;
 use tidegate_fleet::spans::class as age_class;
 use tidegate_model::{Span, Timestamp};
 
-use crate::adaptive::End;
-use crate::adaptive::control::Counted;
-use crate::gate_counts::{StageCounts, Tally};
+use crate::engine::End;
+use crate::engine::control::Counted;
+use crate::gate_counts::Tally;
 use crate::limits::{AGES_TESTED, FALSE_ALARMS};
-use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
 /// When devices reported success, and how long the ones that failed later had run the release.
@@ -56,15 +55,8 @@ impl Ages {
         })
     }
 
-    /// Adds the outcomes by age to the counts of the rollout's current stage.
-    pub(crate) fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, crashes: Counted, counted: &mut StageCounts) {
-        counted.by_age = self.tallies(now, crashes);
-        let weights = rollout.stage().and_then(|stage| Weights::for_parts(stage.gate.as_ref()?));
-        counted.stage.fails_with_age = weights.is_some_and(|weights| failing(&counted.by_age, weights).is_some());
-    }
-
     /// For each age at which a device failed, oldest first: the outcomes of the devices that have reached it.
-    fn tallies(&self, now: Timestamp, crashes: Counted) -> Vec<Tally> {
+    pub(crate) fn tallies(&self, now: Timestamp, crashes: Counted) -> Vec<Tally> {
         let mut installed = self.installed.iter().peekable();
         let (mut reached, mut failed) = (0, 0);
         let tally = |(age, devices): (&Span, &i64)| {
@@ -72,15 +64,15 @@ impl Ages {
                 reached += more.unsigned_abs();
             }
             failed += devices.unsigned_abs();
-            Tally { healthy: reached.saturating_sub(failed), failed, ..Tally::default() }
+            Tally { healthy: reached.saturating_sub(failed), failed }
         };
         if crashes == Counted::All { &self.failed_or_crashed } else { &self.failed }.iter().rev().map(tally).collect()
     }
 }
 
 /// The first of `tallies` in which too many devices failed.
-pub(crate) fn failing(tallies: &[Tally], weights: Weights) -> Option<&Tally> {
-    tallies.iter().find(|tally| weights.stop(tally.failed, tally.healthy, FALSE_ALARMS / AGES_TESTED))
+pub(crate) fn failing(tallies: &[Tally], weights: Weights) -> Option<Tally> {
+    tallies.iter().copied().find(|tally| weights.stop(tally.failed, tally.healthy, FALSE_ALARMS / AGES_TESTED))
 }
 
 #[cfg(test)]

@@ -165,7 +165,7 @@ fn awaits_check_of(fleet_state: &FleetState, catalog: &Catalog, device: &DeviceK
             let reported_at = installing_since(&*fleet_state.attempt(&open.release, device)?, || Some(seen.at), patience);
             return Some(last_at.unwrap_or_default().max(reported_at?).plus(ROLLBACK_INSTALL_MIN));
         }
-        let deadline = RolloutView::of(catalog, stored).stage()?.gate.as_ref().filter(|gate| gate.adaptive)?.deadline?;
+        let deadline = RolloutView::of(catalog, stored).stage()?.gate.as_ref()?.test_deadline()?;
         if !waitlist::is_watched(catalog, &stored.body) {
             let reported_at = open.reported_at.filter(|_| continuous::is_on(catalog, &stored.body))?;
             return Some(next_logged_wait(deadline, reported_at, last_at));
@@ -173,7 +173,7 @@ fn awaits_check_of(fleet_state: &FleetState, catalog: &Catalog, device: &DeviceK
         Some(last_at.max(open.reported_at)?.plus(cadence::log_interval(deadline)))
     });
     let waiting = seen.offered.as_ref().filter(|_| seen.has_pending_offer()).and_then(|release| {
-        let deadline = watched(release)?.stage()?.gate.as_ref().filter(|gate| gate.learn)?.deadline?;
+        let deadline = watched(release)?.stage()?.gate.as_ref()?.test_deadline()?;
         Some(next_logged_wait(deadline, seen.offered_at?, last_at))
     });
     let samples = [

@@ -74,6 +74,14 @@ impl Controller {
         Self { queries: Queries::assumed_to_hold(), ..Self::default() }
     }
 
+    /// The same for a tool that records no checks either: it takes every device that reports on a release to have had its offer.
+    #[must_use]
+    pub fn without_checks() -> Self {
+        let mut controller = Self::offline();
+        controller.ledgers.assumes_offers = true;
+        controller
+    }
+
     /// The Prometheus queries to run now. Pass each result to [`Self::record_query`].
     #[must_use]
     pub fn take_due_queries(&mut self, state: &State, now: Timestamp) -> Vec<DueQuery> {

@@ -14,8 +14,8 @@ use tidegate_fleet::tally::{Group, State, Tally};
 use tidegate_fleet::{FleetState, Seen};
 use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::adaptive::{Habits, Offer, Standing, Timing, WeakProof};
 use crate::contact::Contact;
+use crate::engine::{Habits, Offer, Standing, Timing, WeakProof};
 use crate::ledgers::Ledgers;
 use crate::limits::TALLY_EXACT_DEVICES_MAX;
 use crate::rollout_view::RolloutView;
@@ -37,7 +37,7 @@ pub struct OutcomeCounts {
     pub installing: u64,
     /// Devices that run it.
     pub succeeded: u64,
-    /// Devices that could not install it or, under an adaptive gate, crash repeatedly.
+    /// Devices that could not install it or, under a sequential test, crash repeatedly.
     pub failed: u64,
     /// Devices that rolled back locally.
     pub rolled_back: u64,
@@ -216,7 +216,7 @@ impl<'a> Table<'a> {
         } += devices;
     }
 
-    /// An adaptive gate takes precedence where it sees a failure that no outcome shows.
+    /// A sequential test takes precedence where it sees a failure that no outcome shows.
     fn column(
         &self,
         attempt: Option<&Attempt>,

@@ -1,21 +1,30 @@
 //! What the ledgers say about each rollout at one instant.
 
+use std::borrow::Cow;
+
 use tidegate_fleet::known::Loaded;
 use tidegate_fleet::{FleetState, Seen};
-use tidegate_machine::ReasonCode;
-use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Exposure, Gate, GateTest, Ppm, RolloutState, StepAction, Timestamp};
 
-use crate::adaptive::{self, Census, Offer, Slots, Standing};
 use crate::contact::Contact;
-use crate::gate_counts::StageCounts;
+use crate::engine::{self, Census, Observed, Offer, Outlook, Population, Slots, Standing, table};
+use crate::gate_counts::{GateCounts, StageCounts};
 use crate::grace::Grace;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
-use crate::limits::{FAILED_NAMES_MAX, LOST_AFTER_DEADLINES, MISSED_TURNS_MAX, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
-use crate::metrics::Finding;
+use crate::limits::{
+    FAILED_NAMES_MAX, LOST_AFTER_DEADLINES, MAJORITY_FAILURES_MIN, MISSED_TURNS_MAX, MISSING_NAMES_MAX, MISSING_SEARCH_MAX,
+};
+use crate::metrics::{Finding, MetricVerdict};
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
-use crate::{roster, update_slots};
+use crate::sequential::Weights;
+use crate::{ages, late, roster, update_slots};
+
+/// The gate of the current stage. Without one, only the tests of passed stages apply.
+fn gate_of<'a>(rollout: &'a RolloutView<'_>) -> Cow<'a, Gate> {
+    rollout.stage().and_then(|stage| stage.gate.as_ref()).map_or_else(Cow::default, Cow::Borrowed)
+}
 
 /// The evidence of a cluster. `ledgers` must be up to date with the other fields.
 pub(crate) struct DeviceReports<'a> {
@@ -28,18 +37,19 @@ pub(crate) struct DeviceReports<'a> {
 }
 
 impl DeviceReports<'_> {
-    /// The counts for the current stage. Its ledger must be complete.
+    /// The counts and findings for the current stage. Its ledger must be complete.
     pub(crate) fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
-        let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
+        let (summary, mut counted) = (ledger.summary(), self.totals(rollout, ledger, 0));
         self.leave_out_offline(rollout, ledger.rules(), &mut counted);
-        if let Some(slots) = self.slots(rollout) {
-            let is_stuck = summary.population.admitted.failed > 0
-                && update_slots::is_stuck(self.catalog, self.fleet_state, rollout.release(), self.now);
-            slots.assess(None, &summary.population, is_stuck, &mut counted.stage);
-            for (domain, population) in &summary.cell_populations {
-                slots.assess(Some(domain), population, is_stuck, counted.cells.entry(domain.clone()).or_default());
-            }
+        let (slots, empty) = (self.slots(rollout), Population::default());
+        let is_stuck = summary.population.admitted.failed > 0
+            && update_slots::is_stuck(self.catalog, self.fleet_state, rollout.release(), self.now);
+        for (domain, counts) in counted.targets() {
+            let population = domain.map_or(&summary.population, |domain| summary.cell_populations.get(domain).unwrap_or(&empty));
+            let observed = slots.as_ref().map(|slots| slots.assess(domain, population, is_stuck, counts));
+            counts.findings = table::run(&gate_of(rollout), counts, observed.as_ref());
+            counts.is_braked = domain.is_none() && slots.as_ref().is_some_and(|slots| slots.is_braked(counts));
         }
         counted
     }
@@ -58,54 +68,65 @@ impl DeviceReports<'_> {
         }
     }
 
-    /// `None` unless the current stage has an adaptive gate.
+    /// `None` unless the gate of the current stage has a sequential test.
     pub(crate) fn slots<'a>(&'a self, rollout: &'a RolloutView<'a>) -> Option<Slots<'a>> {
         Slots::of(self.catalog, self.fleet_state, rollout, self.ledgers, self.now)
     }
 
-    /// The counts so far, from an incomplete ledger. Of the tests that depend on the devices that it lacks, only those fail that these
-    /// devices cannot change.
+    /// The counts so far, from an incomplete ledger. Its findings take all devices that it lacks to be healthy, and in every stage and
+    /// cell, so a failure among them is certain.
     pub(crate) fn counted_so_far(&self, rollout: &RolloutView<'_>, unread: Unread) -> StageCounts {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else {
             return StageCounts::default();
         };
-        let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
-        (counted.stage.is_silent, counted.stage.metrics) = Default::default();
-        if unread.attempts > 0 {
-            (counted.stage.fails_with_age, counted.by_age) = Default::default();
-        }
-        if let Some(tests) = ledger.tests(stage) {
-            let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
-            let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
-            let failure = |population| tests.certain_failure(population, unread.attempts + unread.offers, waiting_max);
-            counted.stage.adaptive.failure = failure(&summary.population);
-            for (domain, population) in &summary.cell_populations {
-                counted.cells.entry(domain.clone()).or_default().adaptive.failure = failure(population);
+        let (summary, mut counted, gate) = (ledger.summary(), self.totals(rollout, ledger, unread.attempts), gate_of(rollout));
+        let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
+        let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
+        for (domain, counts) in counted.targets() {
+            let mut best = GateCounts { is_silent: false, metrics: MetricVerdict::Fine, ..counts.clone() };
+            // A sequential test counts an offer as an attempt. Devices that may not exist must not complete the sample.
+            if best.all.attempted >= u64::from(gate.min_sample) {
+                best.all.attempted += unread.attempts + if stage.has_test() { unread.offers } else { 0 };
             }
+            let population = domain.map_or(Some(&summary.population), |domain| summary.cell_populations.get(domain));
+            let population = population.map(|it| it.at_best(unread.attempts + unread.offers, waiting_max));
+            let observed =
+                ledger.tests(stage).zip(population.as_ref()).map(|(tests, it)| Observed::new(tests, it, Outlook::default()));
+            counts.findings = table::run(&gate, &best, observed.as_ref());
         }
         counted
     }
 
-    /// The counts without the assessment of an adaptive gate.
-    fn unassessed(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> StageCounts {
-        let mut counted = ledger.summary().counts.clone();
+    /// The counts without findings. The devices of `unread` attempts are taken to be healthy.
+    fn totals(&self, rollout: &RolloutView<'_>, ledger: &Ledger, unread: u64) -> StageCounts {
+        let (summary, gate) = (ledger.summary(), gate_of(rollout));
+        let mut counted = summary.counts.clone();
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
-        counted.stage.is_worse = self.fleet_state.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
-        counted.stage.query = self.queries.state(rollout, self.now);
-        counted.stage.lacks_metric = ledger.summary().unreported_metric.is_some() && !self.queries.are_assumed_to_hold;
-        ledger.ages.count(rollout, self.now, ledger.summary().counted_crashes, &mut counted);
+        let by_age = if unread > 0 { Vec::new() } else { ledger.ages.tallies(self.now, summary.counted_crashes) };
+        counted.earlier.values_mut().for_each(|tally| tally.healthy += unread);
+        counted.stage.failing_age = Weights::for_parts(&gate).and_then(|weights| ages::failing(&by_age, weights));
+        counted.stage.failing_stage = late::failing_stage(rollout, &counted.earlier, &by_age);
+        // The fleet state compares the crashes of any device that names the release.
+        counted.stage.crashes_more = counted.stage.crashed >= MAJORITY_FAILURES_MIN
+            && self.fleet_state.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
+        for domain in rollout.stage().iter().flat_map(|stage| &stage.domains).flat_map(|domains| &domains.values) {
+            counted.cells.entry(domain.clone()).or_default();
+        }
+        let lacks_metric = summary.unreported_metric.is_some() && !self.queries.are_assumed_to_hold;
+        let shared = (self.queries.state(rollout, self.now), counted.stage.metrics, lacks_metric);
+        counted.targets().for_each(|(_, counts)| (counts.query, counts.metrics, counts.lacks_metric) = shared);
         counted
     }
 
-    /// The change of the roster that is due, if any. `awaits_signal` tells whether the gate's query or a metric is in doubt.
-    pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>, awaits_signal: bool) -> Option<StepAction> {
+    /// The change of the roster that is due, if any. `counts` are those of the stage.
+    pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>, counts: &GateCounts) -> Option<StepAction> {
         let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
         if ledger.rules().has_passed {
-            self.slots(rollout)?.waitlist_step(awaits_signal)
+            self.slots(rollout)?.waitlist_step(counts)
         } else if !rollout.is_stage_open() || !rollout.has_stages() {
             None
         } else if stage.reassigns_slots() {
-            self.slots(rollout)?.step()
+            self.slots(rollout)?.step(counts)
         } else {
             roster::growth(rollout, ledger)
         }
@@ -131,35 +152,32 @@ impl DeviceReports<'_> {
         self.ledgers.get(rollout.release())?.ages.last_installed()
     }
 
-    /// The numbers behind an adaptive gate, one line for each slice of interest.
-    pub(crate) fn findings(&self, rollout: &RolloutView<'_>) -> Vec<String> {
-        let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
+    /// The numbers behind the findings, one line for each slice of interest.
+    pub(crate) fn details(&self, rollout: &RolloutView<'_>) -> Vec<String> {
+        let Some(ledger) = self.ledgers.get(rollout.release()) else { return Vec::new() };
         let (summary, rules) = (ledger.summary(), ledger.rules());
         let is_withdrawn = rollout.rollout().state == RolloutState::RolledBack;
-        let mut lines = ledger
-            .tests(stage)
-            .map(|tests| adaptive::findings(&tests, &summary.population, summary.overdue_proven, is_withdrawn))
-            .unwrap_or_default();
-        lines.extend(adaptive::slices_finding(&summary.population, &summary.sliced_by).filter(|_| rollout.is_running(self.now)));
+        let mut lines = self.slots(rollout).map(|slots| engine::findings(&slots.observed, is_withdrawn)).unwrap_or_default();
+        lines.extend(engine::slices_finding(&summary.population, &summary.sliced_by).filter(|_| rollout.is_running(self.now)));
         let slots = self.slots(rollout).filter(|_| rollout.is_running(self.now));
         lines.extend(slots.and_then(|slots| slots.stacking_finding()));
-        lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
+        lines.extend(engine::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;
         lines
             .extend((missing + silent > 0 || summary.contact.loses_proven).then(|| self.name_missing(rollout, ledger)).flatten());
         lines.extend((summary.population.admitted.unfinished() > 0).then(|| self.name_stalled(rollout, ledger)).flatten());
         lines.extend(rollout.rollout().gate_failed.then(|| self.name_failed(rollout, ledger)).flatten());
-        lines.extend(summary.lost_proven.iter().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms)));
-        lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
+        lines.extend(summary.lost_proven.iter().map(|(slice, arms)| engine::lost_proven_finding(slice.as_deref(), *arms)));
+        lines.extend(engine::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
         lines
     }
 
     /// What is stored with the reason: the first metric that is beyond its limit, or the result of the query.
-    pub(crate) fn failure_details(&self, rollout: &RolloutView<'_>, code: ReasonCode) -> Option<String> {
-        match code {
-            ReasonCode::MetricFailed => self.ledgers.get(rollout.release())?.summary().metrics.iter().find_map(Finding::failure),
-            ReasonCode::QueryFailed => self.queries.violation(rollout),
+    pub(crate) fn failure_details(&self, rollout: &RolloutView<'_>, test: GateTest) -> Option<String> {
+        match test {
+            GateTest::Metrics => self.ledgers.get(rollout.release())?.summary().metrics.iter().find_map(Finding::failure),
+            GateTest::Query => self.queries.violation(rollout),
             _ => None, // Their counts are stored as evidence.
         }
     }
@@ -242,14 +260,18 @@ impl DeviceReports<'_> {
             return;
         }
         let release = rollout.release();
+        let attempt = |key: &DeviceKey| self.fleet_state.attempt(&release.id, key);
         for (_, reported) in self.fleet_state.new_codes(&release.id).filter(|(_, code)| !code.is_acknowledged(rules.baseline())) {
             let reporters = reported
                 .reporters_in(release.rollout.stage_index)
-                .filter(|key| self.fleet_state.attempt(&release.id, key).is_none_or(|attempt| !attempt.blames_only_downloads()));
+                .filter(|key| attempt(key).is_none_or(|attempt| !attempt.blames_only_downloads()));
             let reporters: Vec<_> =
                 reporters.map(|key| Loaded::find(self.catalog, self.fleet_state, &release.product, key)).collect();
             let reporters = reporters.iter().map(Loaded::known);
-            counted.record_problem(reporters.filter(|known| !rules.is_isolated(known)).map(|known| rules.cell_of(&known)));
+            let reporters = reporters.filter(|known| {
+                !rules.is_isolated(known) && rules.may_have_offered(known, attempt(known.key).as_deref(), &release.rollout)
+            });
+            counted.record_problem(reporters.map(|known| rules.cell_of(&known)));
         }
     }
 }

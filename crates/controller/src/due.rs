@@ -3,23 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tidegate_machine::settings::SAFE_DEFAULTS;
 use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{
-    Catalog, CellState, CohortId, Command, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction,
-    Stored, Timestamp, Version, continuous, late_pacing, waitlist,
+    Catalog, CellState, CohortId, Command, Evidence, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
+    StepAction, Stored, Timestamp, Version, continuous, late_pacing, waitlist,
 };
 
 use crate::device_reports::DeviceReports;
 use crate::domains::Tokens;
 use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
-use crate::judge::GATE_FAILED;
 use crate::ledgers::{Coverage, Unread};
-use crate::metrics::MetricVerdict;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
 use crate::status::Cause;
-use crate::{after, domains, held, isolation, judge, late};
+use crate::{after, domains, held, judge, late, slice_stop};
 
 /// The rollouts for which nothing was due when they were last judged, each with the next time at which that may change.
 #[derive(Clone, Default)]
@@ -81,12 +80,12 @@ pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idl
     let wakeup = |stored: &Stored<Release>| {
         idle.until.get(&stored.body.id).copied().unwrap_or_else(|| round.wakeup(&RolloutView::of(catalog, stored)))
     };
-    let is_adaptive = |policy: &Arc<Stored<Policy>>| {
+    let has_test = |policy: &Arc<Stored<Policy>>| {
         let is_active = || catalog.releases().get(&policy.body.release).is_some_and(|it| takes_steps(catalog, &it.body));
-        policy.body.stages.iter().any(Stage::is_adaptive) && is_active()
+        policy.body.stages.iter().any(Stage::has_test) && is_active()
     };
-    // Only adaptive gates depend on which targets are blocked.
-    let edge = reports.ledgers.restrictions.next_edge().filter(|_| catalog.policies().values().any(is_adaptive));
+    // Only sequential tests depend on which targets are blocked.
+    let edge = reports.ledgers.restrictions.next_edge().filter(|_| catalog.policies().values().any(has_test));
     active.filter_map(|stored| wakeup(stored)).chain(edge).min()
 }
 
@@ -111,17 +110,20 @@ pub(crate) struct Round<'a> {
     pub(crate) reports: &'a DeviceReports<'a>,
     pub(crate) now: Timestamp,
     pub(crate) freezes: Freezes<'a>,
+    /// Whether all members can store the test that has failed, and a hold that closes a stage.
+    has_current_format: bool,
 }
 
 impl<'a> Round<'a> {
     pub(crate) fn new(state: &'a State, reports: &'a DeviceReports<'a>) -> Self {
-        Round { catalog: state.catalog(), reports, now: reports.now, freezes: Freezes::of(state.catalog(), state.log_time()) }
+        let (catalog, has_current_format) = (state.catalog(), state.settings().cluster_version >= SAFE_DEFAULTS);
+        Round { catalog, reports, now: reports.now, freezes: Freezes::of(catalog, state.log_time()), has_current_format }
     }
 
     /// The next command for a rollout. Priority: freezes, failures, widening the stage, other verdicts, completion, the held mark.
     fn step(&self, view: &RolloutView<'_>, tokens: &mut Tokens) -> Option<Command> {
         if view.rollout().state == RolloutState::Completed {
-            return self.step_after_completion(view).map(|step| view.command(step));
+            return self.step_after_completion(view);
         }
         if !view.is_running(self.now) {
             return None;
@@ -137,14 +139,13 @@ impl<'a> Round<'a> {
         let is_frozen = self.is_suspended(view);
         let counted = self.open_counts(view);
         let judged = judge::step(view, &counted, self.now, is_frozen);
-        if let Some(StepAction::Fail { reason, .. }) = &judged
-            && reason == GATE_FAILED
-            && let Some(hold) = isolation::due(self.catalog, view, &counted, self.now)
+        let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
+        let judged = if has_failed(&judged) { judged } else { late::failure(self.catalog, view, &counted).or(judged) };
+        if has_failed(&judged)
+            && let Some(hold) = slice_stop::due(self.reports, view, &counted)
         {
             return Some(hold);
         }
-        let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
-        let judged = if has_failed(&judged) { judged } else { late::failure(self.catalog, view, &counted).or(judged) };
         // Boards open before the last gate passes, so that their devices are never denied in between.
         let passes = matches!(judged, Some(StepAction::Pass { .. }));
         let boards = passes.then(|| self.reports.slots(view)?.open_boards()).flatten();
@@ -163,26 +164,28 @@ impl<'a> Round<'a> {
     }
 
     /// A completed rollout fails if its devices do, and gives slots to the devices that need one.
-    fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
+    fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<Command> {
         self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
         let counted = self.counted(view);
-        let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(view, step, &counted));
-        let gives_slots = (view.is_watched() || late_pacing::is_in_force(view.rollout())) && !self.is_suspended(view);
-        let waitlist_step = || self.roster_step(view, &counted).or_else(|| self.mark_held(view, &counted, false));
-        // No slot is given during a grace period, so new devices go on the waitlist, which status names.
-        let listing = || {
+        if let Some(failure) = late::failure(self.catalog, view, &counted) {
+            let hold = slice_stop::due(self.reports, view, &counted);
+            return hold.or_else(|| Some(view.command(self.with_evidence(view, failure, &counted))));
+        }
+        let step = if (view.is_watched() || late_pacing::is_in_force(view.rollout())) && !self.is_suspended(view) {
+            self.roster_step(view, &counted).or_else(|| self.mark_held(view, &counted, false))
+        } else {
+            // No slot is given during a grace period, so new devices go on the waitlist, which status names.
             self.reports.grace(view).filter(|_| late_pacing::is_in_force(view.rollout()) && !view.is_watched())?;
-            self.reports.roster_step(view, true).filter(|step| matches!(step, StepAction::Dismiss(_)))
+            self.reports.slots(view)?.listing(true)
         };
-        failure.or_else(|| if gives_slots { waitlist_step() } else { listing() })
+        step.map(|step| view.command(step))
     }
 
     /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query or a metric is in doubt.
     fn roster_step(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
-        let is_in_doubt =
-            counted.stage.awaits_query() || counted.stage.awaits_metric() || counted.stage.metrics != MetricVerdict::Fine;
+        let step = self.reports.roster_step(view, &counted.stage);
         // Ending the waitlist admits its devices.
-        self.reports.roster_step(view, is_in_doubt).filter(|step| matches!(step, StepAction::Dismiss(_)) || !is_in_doubt)
+        step.filter(|step| matches!(step, StepAction::Dismiss(_)) || !counted.stage.awaits_signal())
     }
 
     /// Whether the rollout may only fail: during a freeze, or a grace period.
@@ -192,16 +195,11 @@ impl<'a> Round<'a> {
 
     /// A failure that the devices which the ledger still lacks cannot refute. No other step is taken before the ledger is complete.
     fn early_failure(&self, view: &RolloutView<'_>, unread: Unread) -> Option<StepAction> {
-        // Whether a hold replaces the failure depends on how rare a value is in the whole fleet.
-        let may_isolate = view.stage()?.gate.as_ref().is_some_and(|gate| !gate.isolate.is_empty());
-        if may_isolate || !is_judged(view) || !needs_counts(view) {
+        if !is_judged(view) || !needs_counts(view) {
             return None;
         }
         let counted = self.reports.counted_so_far(view, unread);
-        let best = judge::at_best(view, &counted, unread);
-        let late = |counts| late::failure(self.catalog, view, counts);
-        // A late failure carries its counts, which must be the real ones.
-        let failure = judge::step(view, &best, self.now, true).or_else(|| late(&best).and_then(|_| late(&counted)))?;
+        let failure = judge::step(view, &counted, self.now, true).or_else(|| late::failure(self.catalog, view, &counted))?;
         Some(self.with_evidence(view, failure, &counted))
     }
 
@@ -219,8 +217,7 @@ impl<'a> Round<'a> {
             return instants.into_iter().chain([grace.until]).min();
         }
         instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(self.now)));
-        instants
-            .extend(self.reports.next_at(view).filter(|_| view.is_stage_open() || view.stage().is_some_and(Stage::is_adaptive)));
+        instants.extend(self.reports.next_at(view).filter(|_| view.is_stage_open() || view.stage().is_some_and(Stage::has_test)));
         if view.rollout().frozen_since.is_none() {
             instants.extend(judge::targets(view).iter().flat_map(|target| target.edges(view)));
             instants.extend(after::completes_at(view));
@@ -230,17 +227,17 @@ impl<'a> Round<'a> {
 
     /// Attaches the evidence to a verdict.
     fn with_evidence(&self, view: &RolloutView<'_>, mut step: StepAction, counted: &StageCounts) -> StepAction {
-        if let StepAction::Fail { reason, .. } = &mut step
-            && let Some(code) = ReasonCode::parse(reason)
-            && let Some(details) = self.reports.failure_details(view, code)
+        let has_failed = matches!(step, StepAction::Fail { .. });
+        if let StepAction::Fail { reason, evidence: Evidence { failed_test: Some(failed), .. }, .. } = &mut step
+            && let Some(code @ (ReasonCode::MetricFailed | ReasonCode::QueryFailed)) = ReasonCode::parse(reason)
+            && let Some(details) = self.reports.failure_details(view, failed.test)
         {
             *reason = code.with_details(&details);
         }
-        let has_failed = matches!(step, StepAction::Fail { .. });
-        if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
-            && evidence.is_empty()
-        {
-            *evidence = counted.evidence(has_failed);
+        if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step {
+            let failed_test = evidence.failed_test.take().filter(|_| self.has_current_format);
+            *evidence =
+                Evidence { failed_test, ..if evidence.is_empty() { counted.evidence(has_failed) } else { evidence.clone() } };
         }
         step
     }
@@ -258,10 +255,17 @@ impl<'a> Round<'a> {
     /// Records that the rollout is held, or no longer is. The stored numbers are not updated while the cause stays the same.
     fn mark_held(&self, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<StepAction> {
         let held = held::held(self.reports, view, counted, is_frozen);
+        // Such a hold cannot be stored yet, so only a pause protects devices.
+        if held.as_ref().is_some_and(held::Diagnosis::closes_stage) && !self.has_current_format {
+            let reason = ReasonCode::MoreSilent.as_str().to_owned();
+            return Some(StepAction::Fail { domain: None, reason, evidence: counted.evidence(true) });
+        }
         // Other causes are not judged during a freeze, so clearing one would announce progress that was not made.
         let recorded = view.rollout().held().map(|held| Cause::of_held(&held));
         let recorded = recorded.filter(|cause| !is_frozen || *cause == Cause::ReportsRefused);
-        let is_recorded = held.as_ref().map(held::Finding::cause) == recorded;
+        let closes = held.as_ref().is_some_and(held::Diagnosis::closes_stage);
+        let is_recorded =
+            held.as_ref().map(held::Diagnosis::cause) == recorded && (is_frozen || closes == view.rollout().is_closed());
         let can_be_held = match waitlist::of(view.release(), &view.policy) {
             Some(_) => !is_frozen && view.rollout().frozen_since.is_none(),
             None => view.is_stage_open(),

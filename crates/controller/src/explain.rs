@@ -1,25 +1,28 @@
 //! The details behind a rollout's [status](crate::status): counts, gate verdicts and what each gate lacks. These texts are not stored.
 
+use std::cmp::Reverse;
 use std::fmt;
 
 use tidegate_fleet::totals::add_totals;
 use tidegate_fleet::{CrashStats, FleetState};
-use tidegate_machine::{ReasonCode, State};
+use tidegate_machine::{ReasonCode, State, stopped_slices};
 use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutState, Selector, Stage, StageState, Timestamp};
 
 use crate::device_reports::DeviceReports;
 use crate::due::{Round, needs_counts};
+use crate::engine::{Finding, TestVerdict, table};
 use crate::gate::{self, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::ledger::{Ledger, Summary};
 use crate::ledgers::Ledgers;
+use crate::limits::FINDINGS_MAX;
 use crate::metrics::MetricVerdict;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
-use crate::sequential::{Weights, excluded_percent};
+use crate::sequential::excluded_percent;
 use crate::status::{Cause, Counters, Status, Statuses};
 use crate::update_slots::UpdateSlots;
-use crate::{isolation, judge, quota};
+use crate::{judge, quota};
 
 /// Open boards that are named. The others are counted.
 const BOARDS_NAMED_MAX: usize = 5;
@@ -47,6 +50,8 @@ pub struct Progress {
     pub next_at: Option<Timestamp>,
     /// What the rollout waits for, one line each.
     pub waits: Vec<String>,
+    /// The result of each test of its gate, and of each cell and slice that does not pass one, with the cell's domain.
+    pub findings: Vec<(Option<String>, Finding)>,
     /// Why it cannot progress, with the current numbers.
     pub held: Option<Held>,
     /// Current outcomes, by the stage in which each device started.
@@ -119,6 +124,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         new_codes: fleet_state.new_codes(release).map(|(code, reported)| (code.to_owned(), reported.count)).collect(),
         next_at,
         waits: Vec::new(),
+        findings: findings(&view, &counted),
         held: counters.held,
         stages: stages(reports, &view),
         crash_stats: fleet_state.crash_stats(view.release(), now),
@@ -126,13 +132,13 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
     let misses_devices = |ledger: &Ledger| ledger.rules().is_completed() && ledger.summary().population.admitted.missing > 0;
     if view.is_watched() || view.rollout().gate_failed || reports.ledgers.get(view.release()).is_some_and(misses_devices) {
-        progress.waits.extend(reports.findings(&view));
+        progress.waits.extend(reports.details(&view));
         progress.waits.extend(reports.queries.describe(&view));
     } else if let Some(ledger) = reports.ledgers.get(view.release()) {
         let population = Some(&ledger.summary().population).filter(|_| view.rollout().state == RolloutState::Completed);
-        progress.waits.extend(population.and_then(crate::adaptive::retrying_finding));
-        progress.waits.extend(population.and_then(crate::adaptive::acknowledged_finding));
-        progress.waits.extend(population.and_then(crate::adaptive::weak_proof_finding));
+        progress.waits.extend(population.and_then(crate::engine::retrying_finding));
+        progress.waits.extend(population.and_then(crate::engine::acknowledged_finding));
+        progress.waits.extend(population.and_then(crate::engine::weak_proof_finding));
         progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));
     }
     let stranded = Some(counted.stage.stranded).filter(|count| *count > 0 && view.rollout().state == RolloutState::Completed);
@@ -146,12 +152,26 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     progress.waits.extend(failures_outside_stages(fleet_state, &view));
     progress.waits.extend(reports.ledgers.get(view.release()).and_then(|ledger| crate::roster::shortfall(&view, ledger)));
     progress.waits.extend(crate::update_slots::describe(catalog, fleet_state, reports.ledgers, view.release(), now));
-    progress.waits.extend(
-        isolation::held(catalog, release)
-            .into_iter()
-            .map(|(name, value)| format!("devices with {name} {value} are held: failures are confined to them")),
-    );
+    let stopped = stopped_slices::of(catalog, release).into_iter();
+    progress.waits.extend(stopped.map(|(name, value)| format!("stopped for {name} {value}: these devices no longer count")));
     Some(progress)
+}
+
+/// Once a rollout is over, only the tests that go on are shown.
+fn findings(view: &RolloutView<'_>, counted: &StageCounts) -> Vec<(Option<String>, Finding)> {
+    let is_over = view.rollout().stage_state == StageState::Passed || view.rollout().was_completed;
+    let applies =
+        |it: &&Finding| view.rollout().state != RolloutState::RolledBack && (!is_over || table::outlasts_stage(it.test));
+    let is_open = |domain: &String| view.rollout().cells.get(domain).is_some_and(|cell| cell.holds_token());
+    let of_cells = counted.cells.iter().filter(|(domain, _)| is_open(domain)).flat_map(|(domain, counts)| {
+        let unmet = counts.findings.iter().filter(|it| it.reading.verdict > TestVerdict::Go);
+        unmet.map(move |finding| (Some(domain), finding))
+    });
+    let all = counted.stage.findings.iter().map(|finding| (None, finding)).chain(of_cells).filter(|(_, it)| applies(it));
+    let mut all: Vec<_> = all.map(|(domain, finding)| (domain.cloned(), finding.clone())).collect();
+    all.sort_by_key(|(domain, it)| (domain.is_some() || it.slice.is_some()).then_some(Reverse(it.reading.verdict)));
+    all.truncate(FINDINGS_MAX);
+    all
 }
 
 /// Which devices need a slot after the last gate.
@@ -168,10 +188,10 @@ fn late_pacing(view: &RolloutView<'_>) -> Option<String> {
         .then(|| format!("{devices} get it in steps, as the first of them prove it"))
 }
 
-/// Only an adaptive gate counts the attempts that began when no stage was open.
+/// Only a sequential test counts the attempts that began when no stage was open.
 fn failures_outside_stages(fleet_state: &FleetState, view: &RolloutView<'_>) -> Option<String> {
     let counts = *fleet_state.outcomes(&view.release().id).get(&None)?;
-    (counts.failed > 0 && !view.stage().is_some_and(Stage::is_adaptive)).then(|| {
+    (counts.failed > 0 && !view.has_test()).then(|| {
         format!(
             "outside its stages: {} succeeded, {} failed ({} rolled back)",
             counts.succeeded, counts.failed, counts.rolled_back
@@ -206,11 +226,11 @@ fn evicted(fleet_state: &FleetState, view: &RolloutView<'_>) -> u64 {
 
 /// The counts of the current stage from the stored totals. `untried` devices of the stage have no stored attempt.
 fn from_totals(fleet_state: &FleetState, view: &RolloutView<'_>, untried: u64) -> Counts {
-    // An adaptive gate counts the devices of all stages.
-    let is_adaptive = view.stage().is_some_and(Stage::is_adaptive);
+    // A sequential test counts the devices of all stages.
+    let has_test = view.has_test();
     let mut counts = Counts { silent: untried.saturating_sub(evicted(fleet_state, view)), ..Counts::default() };
     for (stage, totals) in fleet_state.outcomes(&view.release().id) {
-        if stage.is_some_and(|stage| is_adaptive || stage == view.rollout().stage_index) {
+        if stage.is_some_and(|stage| has_test || stage == view.rollout().stage_index) {
             add_totals(&mut counts, &totals);
         }
     }
@@ -233,10 +253,10 @@ fn cells(
 }
 
 fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgress> {
-    // An adaptive gate also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
+    // A sequential test also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
     let has_attempts = reports.fleet_state.attempts_at(&view.release().id).is_none_or(|attempts| attempts.rows.attempts > 0)
         && evicted(reports.fleet_state, view) == 0;
-    let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
+    let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.has_test());
     let outcomes = match ledger {
         Some(ledger) => {
             let summary = ledger.summary();
@@ -247,7 +267,7 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
     };
     // A device that has crashed, or has no outcome, may yet fail.
     let has_trouble = |summary: &Summary| {
-        summary.crashes.updated.now.affected + summary.population.admitted.strikes() > 0 || summary.overdue_proven.is_most()
+        summary.crashes.updated.now.affected + summary.population.admitted.strikes() > 0 || summary.contact.proven.is_most()
     };
     let is_in_doubt = view.rollout().gate_failed || ledger.is_some_and(|ledger| has_trouble(ledger.summary()));
     // So may one that is still baking: a release that cuts devices off looks like that until they are overdue.
@@ -280,12 +300,11 @@ fn pause_cause(fleet_state: &FleetState, view: &RolloutView<'_>, counts: &GateCo
             let codes = codes.map(|(code, _)| code).collect::<Vec<_>>().join(", ");
             format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
         }
-        // The test that failed is not stored, and later reports may have changed it.
-        _ => match (counts.adaptive.failure, view.stage().and_then(|stage| gate::failure(stage.gate.as_ref()?, counts))) {
-            (Some(failure), _) => format!("its gate failed (latest finding: {})", Verdict::Fail(failure)),
-            (None, Some(failure)) => format!("its gate failed ({})", Verdict::Fail(failure)),
-            (None, None) => "its gate failed".to_owned(),
-        },
+        _ => {
+            let stored = rollout.evidence.failed_test.as_ref().map(|failed| failed.test);
+            let test = stored.or_else(|| Some(gate::failure(&counts.findings)?.test));
+            test.map_or_else(|| "its gate failed".to_owned(), |test| format!("its gate failed ({})", Verdict::Fail(test)))
+        }
     }
 }
 
@@ -370,12 +389,11 @@ fn stage_waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, c
         let end = targets.iter().find(|target| target.domain == domain).and_then(judge::GateTarget::bake_ends_at);
         let end =
             end.filter(|end| *end > round.now && verdict == Verdict::Baking && !round.freezes.stop(view.release(), round.now));
-        let end = end.filter(|_| domain.is_some() || !(counts.adaptive.is_stalled || counts.adaptive.awaits_crashes));
+        let end = end.filter(|_| domain.is_some() || !(counts.is_stalled() || counts.awaits_crashes()));
         end.map(|end| format!(" until {end}")).unwrap_or_default()
     };
     let describe = |verdict| describe(verdict, counts, progress.held.is_some());
     waits.extend(progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, describe(verdict), until(None, verdict))));
-    waits.extend(stage.gate.as_ref().and_then(|gate| test_summary(gate, counts)));
     waits.extend(stage.gate.as_ref().and_then(|gate| missing_approvals(gate, view)));
     for cell in &progress.cells {
         waits.push(match cell.verdict {
@@ -394,28 +412,9 @@ fn missing_approvals(gate: &Gate, view: &RolloutView<'_>) -> Option<String> {
     (given < needed as usize).then(|| format!("{given} of {needed} approvals{by}: tidegate rollout approve {release}"))
 }
 
-/// How many more devices the sequential test needs for a decision.
-fn test_summary(gate: &Gate, counts: &GateCounts) -> Option<String> {
-    let Counts { succeeded, failed, .. } = counts.all;
-    let weights = Weights::of(gate.sequential_test.filter(|_| !gate.adaptive)?);
-    let (to_stop, _) = weights.distances(failed, succeeded + counts.in_progress);
-    let (_, to_pass) = weights.distances(failed, succeeded);
-    let stops = if to_stop == 1 { "one more failure stops it".to_owned() } else { format!("{to_stop} more failures stop it") };
-    let passes = match to_pass {
-        0 => "enough are healthy to pass".to_owned(),
-        1 => "one more healthy device passes it".to_owned(),
-        more => format!("{more} more healthy devices pass it"),
-    };
-    let excluded = match (failed + counts.all.running, succeeded) {
-        (0, 1..) => format!("; failure rate below {:.1}% (95% confidence)", excluded_percent(succeeded).max(0.1)),
-        _ => String::new(), // Outcomes are missing, or the failures show the rate.
-    };
-    Some(format!("{failed} of {} devices failed: {stops}, {passes}{excluded}", succeeded + failed))
-}
-
 fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
     match verdict {
-        Verdict::Unsettled | Verdict::Baking if counts.adaptive.awaits_crashes => {
+        Verdict::Unsettled | Verdict::Baking if counts.awaits_crashes() => {
             "devices have crashed, so it neither grows nor passes until it is clear whether that recurs".to_owned()
         }
         Verdict::Unsettled | Verdict::Baking if counts.awaits_metric() => {
@@ -424,13 +423,13 @@ fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
         Verdict::Unsettled if counts.metrics == MetricVerdict::InDoubt => {
             "neither grows nor passes while a device metric is in doubt".to_owned()
         }
-        Verdict::Unsettled if counts.is_growing && counts.adaptive.stalls_in_slice && !counts.adaptive.is_braked => {
+        Verdict::Unsettled if counts.is_growing && counts.stalls_in_slice() && !counts.is_braked => {
             "grows only outside the stalled slice; `rollout advance` would offer the release to that one too".to_owned()
         }
-        Verdict::Unsettled if counts.is_growing && (counts.adaptive.is_braked || counts.adaptive.is_stalled) => {
+        Verdict::Unsettled if counts.is_growing && (counts.is_braked || counts.is_stalled()) => {
             "admits no more devices until more outcomes are known, because some have failed, stalled or are missing".to_owned()
         }
-        Verdict::Baking if counts.adaptive.is_stalled => "cannot pass while so many devices are stalled or missing".to_owned(),
+        Verdict::Baking if counts.is_stalled() => "cannot pass while so many devices are stalled or missing".to_owned(),
         Verdict::Unsettled if counts.is_growing && is_held => "does not grow while it is held".to_owned(),
         Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),
         Verdict::Unsettled if counts.known == 0 => "no known devices".to_owned(),
@@ -451,7 +450,7 @@ fn state_of_cell(state: CellState) -> &'static str {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Fail(failure) => failure.as_str(),
+            Self::Fail(test) => table::failure(*test),
             Self::Unsettled => "waiting for more outcomes",
             Self::Baking => "baking",
             Self::Lacks(Lack::Sample) => "too few devices have tried",

@@ -8,7 +8,7 @@ use tidegate_fleet::FleetState;
 use tidegate_fleet::known::{Known, Loaded};
 use tidegate_model::{Catalog, CohortId, DeviceKey, HoldKind, Product, ProductId, Release, ReleaseId};
 
-use crate::adaptive::Habits;
+use crate::engine::Habits;
 use crate::restrictions::Restrictions;
 
 /// The devices of one product, as one version of the catalog and the evidence has them.

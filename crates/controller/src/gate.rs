@@ -1,20 +1,15 @@
-//! Gate evaluation: a function of the gate, the counts and the bake state.
+//! Gate evaluation: what the findings and the bake mean for a stage or cell.
 
-use tidegate_model::{Gate, Lack};
+use tidegate_model::{Gate, GateTest, Lack};
 
-use crate::failure::Failure;
-use crate::fixed_limits::{FixedLimits, at_most, parts};
-use crate::gate_counts::{Counts, GateCounts};
-use crate::limits::FALSE_ALARMS;
-use crate::metrics::MetricVerdict;
-use crate::queries::QueryState;
-use crate::sequential::Weights;
+use crate::engine::{Finding, TestVerdict};
+use crate::gate_counts::GateCounts;
 
 /// A gate's result for a stage or cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It failed, for this reason.
-    Fail(Failure),
+    /// It failed this test.
+    Fail(GateTest),
     /// Nothing failed, and it has not settled.
     Unsettled,
     /// Settled, and still baking.
@@ -38,79 +33,34 @@ pub(crate) enum BakeState {
     Baked,
 }
 
-/// Evaluates a gate. Failure takes precedence.
-pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approvals: u64) -> Verdict {
-    if let Some(failure) = failure(gate, counts) {
-        return Verdict::Fail(failure);
+/// Evaluates a gate by the `findings` of its tests. Failure takes precedence.
+pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, findings: &[Finding], bake_state: BakeState, approvals: u64) -> Verdict {
+    if let Some(finding) = failure(findings) {
+        return Verdict::Fail(finding.test);
     }
+    let has_devices = counts.known > 0;
+    let mut unmet = findings.iter().filter(|it| it.reading.verdict > TestVerdict::Go).map(|it| it.test);
+    // These record what they lack, and an empty stage is told apart from one that lacks proof.
+    let has_own_state =
+        |test| matches!(test, GateTest::MinSample | GateTest::MinSuccessPercent) || test == GateTest::Proof && !has_devices;
+    let is_growing = gate.sequential_test.is_some() && has_devices && counts.is_growing;
     match bake_state {
         BakeState::Open => Verdict::Unsettled,
         BakeState::Baking => Verdict::Baking,
-        BakeState::Baked if gate.prometheus.is_some() && counts.query != Some(QueryState::Holds) => Verdict::Baking,
-        BakeState::Baked if counts.metrics == MetricVerdict::InDoubt || counts.awaits_metric() => Verdict::Baking,
         // Devices that installed late are still baking.
-        BakeState::Baked if gate.adaptive && counts.known > 0 && (counts.is_growing || !counts.adaptive.is_sufficient) => {
-            Verdict::Baking
-        }
-        BakeState::Baked => match lack(gate, counts, approvals) {
-            Some(lack) => Verdict::Lacks(lack),
-            None if counts.unfinished > 0 => Verdict::Finishing,
-            None => Verdict::Pass,
-        },
+        BakeState::Baked if is_growing || !unmet.clone().all(has_own_state) => Verdict::Baking,
+        BakeState::Baked if !has_devices && !gate.allow_empty && requires_devices(gate) => Verdict::Lacks(Lack::Devices),
+        BakeState::Baked if unmet.clone().any(|test| test == GateTest::MinSample) => Verdict::Lacks(Lack::Sample),
+        BakeState::Baked if unmet.any(|test| test == GateTest::MinSuccessPercent) => Verdict::Lacks(Lack::Success),
+        BakeState::Baked if approvals < u64::from(gate.approvals) => Verdict::Lacks(Lack::Approvals),
+        BakeState::Baked if counts.unfinished > 0 => Verdict::Finishing,
+        BakeState::Baked => Verdict::Pass,
     }
 }
 
-/// The exceeded limit, if any. After an acknowledgement only a new failure or another new problem count. A new problem
-/// needs no sample and comes first, as the most specific cause.
-pub(crate) fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
-    if gate.fail_on_new_problem && counts.new_problems > 0 {
-        return Some(Failure::NewProblem);
-    }
-    if gate.prometheus.is_some() && counts.query == Some(QueryState::Failed) {
-        return Some(Failure::Query);
-    }
-    if counts.metrics == MetricVerdict::Failed {
-        return Some(Failure::Metric);
-    }
-    if gate.sequential_test.is_some() && counts.is_worse {
-        return Some(Failure::Crashes);
-    }
-    if gate.sequential_test.is_some() && counts.is_silent {
-        return Some(Failure::Silence);
-    }
-    let Counts { attempted, failed, succeeded, .. } = counts.all;
-    let of_slices = counts.adaptive.failure.filter(|_| gate.adaptive).or(counts.fails_with_age.then_some(Failure::Age));
-    if failed <= counts.acknowledged {
-        return of_slices;
-    }
-    if let Some(failure) = FixedLimits::of(gate).exceeded(failed, attempted, attempted >= u64::from(gate.min_sample)) {
-        return Some(failure);
-    }
-    gate.sequential_test
-        .is_some_and(|test| !gate.adaptive && Weights::of(test).stop(failed, succeeded + counts.in_progress, FALSE_ALARMS))
-        .then_some(Failure::Test)
-        .or(of_slices)
-}
-
-/// The first unmet condition after the bake. Approvals come last.
-fn lack(gate: &Gate, counts: &GateCounts, approvals: u64) -> Option<Lack> {
-    let Counts { attempted, succeeded, failed, .. } = counts.own;
-    let is_vacuous = counts.known == 0 && gate.allow_empty;
-    if counts.known == 0 && !gate.allow_empty && requires_devices(gate) {
-        return Some(Lack::Devices);
-    }
-    if !is_vacuous && attempted < u64::from(gate.min_sample) {
-        return Some(Lack::Sample);
-    }
-    if !is_vacuous && !gate.adaptive && gate.sequential_test.is_some_and(|test| !Weights::of(test).pass(failed, succeeded)) {
-        return Some(Lack::Sample);
-    }
-    // Zero attempts satisfy no success rate.
-    let reaches = |share| attempted > 0 && parts(succeeded) >= at_most(share, attempted);
-    if !is_vacuous && gate.min_success_share.is_some_and(|share| !reaches(share)) {
-        return Some(Lack::Success);
-    }
-    (approvals < u64::from(gate.approvals)).then_some(Lack::Approvals)
+/// The finding that fails the stage or cell. The devices of a passed stage stop the rollout without failing the current one.
+pub(crate) fn failure(findings: &[Finding]) -> Option<&Finding> {
+    findings.iter().find(|it| it.reading.verdict == TestVerdict::Stop && it.test != GateTest::PassedStages)
 }
 
 /// True if the gate has a limit or a sample, which an empty stage cannot satisfy. `fail_on_new_problem` is neither.
@@ -123,8 +73,8 @@ pub fn requires_devices(gate: &Gate) -> bool {
 /// True once `min_sample` devices, or all awaited ones, have reported an outcome. An empty stage must not settle for lack of
 /// awaited devices, or its bake could end before the first device is seen. A `proven` exposure must also finish growing.
 pub(crate) fn is_settled(gate: &Gate, counts: &GateCounts) -> bool {
-    if gate.adaptive {
-        return !counts.is_growing && counts.adaptive.has_success;
+    if gate.sequential_test.is_some() {
+        return !counts.is_growing && counts.census.healthy() > 0;
     }
     let reported = counts.own.succeeded + counts.own.failed;
     !counts.is_growing && (reported >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0))
@@ -137,6 +87,11 @@ mod tests {
     use tidegate_model::{Ppm, Span};
 
     use super::*;
+    use crate::gate_counts::Counts;
+
+    fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approvals: u64) -> Verdict {
+        super::verdict(gate, counts, &crate::engine::table::run(gate, counts, None), bake_state, approvals)
+    }
 
     fn share(percent: u32) -> Option<Ppm> {
         Some(Ppm::new(percent * 10_000).unwrap())
@@ -155,11 +110,11 @@ mod tests {
     fn g_66_more_failures_than_the_limit_fail() {
         let gate = Gate { min_sample: 10, max_failure_share: share(20), ..Gate::default() };
         assert_eq!(verdict(&gate, &counted(10, 0, 2), BakeState::Open, 0), Verdict::Unsettled);
-        assert_eq!(verdict(&gate, &counted(10, 0, 3), BakeState::Open, 0), Verdict::Fail(Failure::Share));
+        assert_eq!(verdict(&gate, &counted(10, 0, 3), BakeState::Open, 0), Verdict::Fail(GateTest::MaxFailurePercent));
         assert_eq!(verdict(&gate, &counted(9, 0, 3), BakeState::Open, 0), Verdict::Unsettled, "below the sample");
         let cap = Gate { min_sample: 10, max_failures: Some(3), ..Gate::default() };
         assert_eq!(verdict(&cap, &counted(2, 0, 2), BakeState::Open, 0), Verdict::Unsettled);
-        assert_eq!(verdict(&cap, &counted(3, 0, 3), BakeState::Open, 0), Verdict::Fail(Failure::Number), "reached");
+        assert_eq!(verdict(&cap, &counted(3, 0, 3), BakeState::Open, 0), Verdict::Fail(GateTest::MaxFailures), "reached");
     }
 
     #[test]
@@ -173,7 +128,7 @@ mod tests {
     #[test]
     fn g_68_fail_comes_before_pass() {
         let gate = Gate { min_sample: 10, min_success_share: share(50), max_failure_share: share(20), ..Gate::default() };
-        assert_eq!(baked(&gate, &counted(10, 5, 3)), Verdict::Fail(Failure::Share));
+        assert_eq!(baked(&gate, &counted(10, 5, 3)), Verdict::Fail(GateTest::MaxFailurePercent));
     }
 
     #[test]
@@ -181,7 +136,7 @@ mod tests {
         let gate = Gate { min_sample: 10, max_failure_share: share(20), ..Gate::default() };
         let acknowledged = |failed| GateCounts { acknowledged: 3, ..counted(10, 5, failed) };
         assert_eq!(baked(&gate, &acknowledged(3)), Verdict::Pass);
-        assert_eq!(baked(&gate, &acknowledged(4)), Verdict::Fail(Failure::Share));
+        assert_eq!(baked(&gate, &acknowledged(4)), Verdict::Fail(GateTest::MaxFailurePercent));
         // The condition must hold, too.
         assert_eq!(baked(&gate, &GateCounts { acknowledged: 3, ..counted(40, 36, 4) }), Verdict::Pass);
     }
@@ -190,14 +145,14 @@ mod tests {
     fn g_75_a_new_problem_fails_at_once_and_before_any_limit() {
         let gate = Gate { min_sample: 10, max_failures: Some(1), fail_on_new_problem: true, ..Gate::default() };
         let counts = |new_problems| GateCounts { new_problems, ..counted(1, 0, 1) };
-        assert_eq!(verdict(&gate, &counts(1), BakeState::Open, 0), Verdict::Fail(Failure::NewProblem));
-        assert_eq!(verdict(&gate, &counts(0), BakeState::Open, 0), Verdict::Fail(Failure::Number));
+        assert_eq!(verdict(&gate, &counts(1), BakeState::Open, 0), Verdict::Fail(GateTest::NewProblem));
+        assert_eq!(verdict(&gate, &counts(0), BakeState::Open, 0), Verdict::Fail(GateTest::MaxFailures));
         let blind = Gate { fail_on_new_problem: false, max_failures: None, ..gate.clone() };
         assert_eq!(verdict(&blind, &counts(1), BakeState::Open, 0), Verdict::Unsettled, "it was not asked to");
         // What was acknowledged is counted by the limits alone; a further problem fails again with no more failed devices.
         let acknowledged = |new_problems| GateCounts { acknowledged: 1, ..counts(new_problems) };
         assert_eq!(verdict(&gate, &acknowledged(0), BakeState::Open, 0), Verdict::Unsettled);
-        assert_eq!(verdict(&gate, &acknowledged(1), BakeState::Open, 0), Verdict::Fail(Failure::NewProblem));
+        assert_eq!(verdict(&gate, &acknowledged(1), BakeState::Open, 0), Verdict::Fail(GateTest::NewProblem));
     }
 
     #[test]
@@ -236,42 +191,16 @@ mod tests {
         assert!(!is_settled(&gate, &GateCounts::default()), "nobody to wait for is not enough");
     }
 
-    #[test]
-    fn a_test_stops_and_passes_by_what_the_devices_show() {
-        let share = |ppm| Ppm::new(ppm).unwrap();
-        let test = tidegate_model::SequentialTest { tolerate: share(10_000), stop: share(50_000) };
-        let gate = Gate { sequential_test: Some(test), ..Gate::default() };
-        assert_eq!(baked(&gate, &counted(4, 0, 4)), Verdict::Lacks(Lack::Sample), "too little is known");
-        assert_eq!(verdict(&gate, &counted(5, 0, 5), BakeState::Open, 0), Verdict::Fail(Failure::Test));
-        assert_eq!(baked(&gate, &counted(72, 72, 0)), Verdict::Lacks(Lack::Sample));
-        assert_eq!(baked(&gate, &counted(73, 73, 0)), Verdict::Pass);
-        assert_eq!(baked(&gate, &GateCounts::default()), Verdict::Lacks(Lack::Devices));
-    }
-
     fn gates() -> impl Strategy<Value = Gate> {
         let share = || proptest::option::of((0..=1_000_000u32).prop_map(|ppm| Ppm::new(ppm).unwrap()));
-        let tests = (1..400_000u32, 1..400_000u32).prop_map(|(tolerate, more)| tidegate_model::SequentialTest {
-            tolerate: Ppm::new(tolerate).unwrap(),
-            stop: Ppm::new(tolerate + more).unwrap(),
-        });
-        let tests = proptest::option::of(tests);
-        (0..20u32, share(), share(), proptest::option::of(1..20u32), 0..3u32, any::<bool>(), tests).prop_map(
-            |(
+        (0..20u32, share(), share(), proptest::option::of(1..20u32), 0..3u32, any::<bool>()).prop_map(
+            |(min_sample, max_failure_share, min_success_share, max_failures, approvals, fail_on_new_problem)| Gate {
                 min_sample,
                 max_failure_share,
                 min_success_share,
                 max_failures,
                 approvals,
                 fail_on_new_problem,
-                sequential_test,
-            )| Gate {
-                min_sample,
-                max_failure_share,
-                min_success_share,
-                max_failures,
-                approvals,
-                fail_on_new_problem,
-                sequential_test,
                 ..Gate::default()
             },
         )

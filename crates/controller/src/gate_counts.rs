@@ -1,11 +1,12 @@
 //! The device counts that gates evaluate; `ledger` computes them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_fleet::Ending;
-use tidegate_model::{Evidence, Outcomes};
+use tidegate_model::{Evidence, Gate, GateTest, Outcomes};
 
-use crate::adaptive::Assessment;
+use crate::engine::{Census, Finding, Limit, TestVerdict};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 
@@ -13,21 +14,16 @@ use crate::queries::QueryState;
 pub type Counts = Outcomes;
 
 /// The gate inputs for a stage or cell.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GateCounts {
     /// Towards failing: all events ingested while the stage was open.
     pub(crate) all: Counts,
     /// Towards settling and pass: devices of the stage that began in it.
     pub(crate) own: Counts,
-    /// Under an adaptive gate, `all` with devices on a strike as failed.
-    pub(crate) with_strikes: Option<Counts>,
-    /// Under an adaptive gate, the admitted devices that have postponed the installation. No limit counts them as attempts.
+    /// `all` with devices on a strike as failed.
+    pub(crate) with_strikes: Counts,
+    /// The admitted devices that have postponed the installation. No limit counts them as attempts.
     pub(crate) deferred: u64,
-    /// Failures that are due to a missed deadline.
-    pub(crate) overdue: u64,
-    /// Devices without an outcome that reported progress recently. Failures are reported sooner than successes, so these count
-    /// as healthy when a test decides whether to stop.
-    pub(crate) in_progress: u64,
     /// Failed devices that have reported no outcome since a failed gate was last acknowledged.
     pub(crate) acknowledged: u64,
     /// Unacknowledged new problems reported in this stage; counted only with `fail_on_new_problem`.
@@ -48,16 +44,28 @@ pub(crate) struct GateCounts {
     pub(crate) awaited: u64,
     /// Online devices that are updating, or queued for an update slot. Counted only if their order matters.
     pub(crate) unfinished: u64,
-    /// Whether devices on the release crash and restart more than similar devices.
-    pub(crate) is_worse: bool,
+    /// Devices that have crashed or restarted on the release.
+    pub(crate) crashed: u64,
+    /// Whether they are more than among similar devices.
+    pub(crate) crashes_more: bool,
     /// Whether devices that were offered the release go silent more often than similar devices.
     pub(crate) is_silent: bool,
-    /// Whether too many devices fail among those that have run the release for equally long.
-    pub(crate) fails_with_age: bool,
+    /// The devices that have run the release for equally long, if too many of them fail.
+    pub(crate) failing_age: Option<Tally>,
+    /// The same for the devices of a passed stage, with the limit of its test.
+    pub(crate) failing_stage: Option<(Tally, Limit)>,
     /// Whether the stage must reach more devices before it can settle or pass.
     pub(crate) is_growing: bool,
-    /// What the tests of an adaptive gate say.
-    pub(crate) adaptive: Assessment,
+    /// The admitted devices, under a gate with a sequential test.
+    pub(crate) census: Census,
+    /// Whether most of those without an outcome are on time or only wait, and the failures so far look tolerable.
+    pub(crate) mostly_waits: bool,
+    /// Whether the failures so far are likelier for a bad release than for a good one.
+    pub(crate) looks_bad: bool,
+    /// Whether proof earns no slots for now.
+    pub(crate) is_braked: bool,
+    /// What the gate's tests make of all this.
+    pub(crate) findings: Vec<Finding>,
     /// What the gate's Prometheus query says, if it has one.
     pub(crate) query: Option<QueryState>,
     /// The worst verdict on a device metric.
@@ -67,14 +75,61 @@ pub(crate) struct GateCounts {
 }
 
 impl GateCounts {
+    /// The worst verdict of a test, on all devices or on a slice.
+    pub(crate) fn verdict_of(&self, test: GateTest) -> TestVerdict {
+        self.findings.iter().filter(|it| it.test == test).map(|it| it.reading.verdict).max().unwrap_or_default()
+    }
+
+    /// The findings that stop the release, the cause first.
+    pub(crate) fn stops(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|it| it.reading.verdict == TestVerdict::Stop)
+    }
+
+    /// Whether a test holds the rollout.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.findings.iter().any(|it| it.reading.verdict == TestVerdict::Hold)
+    }
+
+    /// Whether that is because devices have stopped checking.
+    pub(crate) fn loses_contact(&self) -> bool {
+        self.verdict_of(GateTest::LostContact).max(self.verdict_of(GateTest::LostProven)) >= TestVerdict::Hold
+    }
+
+    /// Whether that is because the devices of a slice do not finish.
+    pub(crate) fn stalls_in_slice(&self) -> bool {
+        self.findings
+            .iter()
+            .any(|it| it.test == GateTest::Stalls && it.slice.is_some() && it.reading.verdict == TestVerdict::Hold)
+    }
+
+    /// Whether it waits to see if crashes recur, which ends by itself.
+    pub(crate) fn awaits_crashes(&self) -> bool {
+        self.verdict_of(GateTest::RecentCrashes) >= TestVerdict::Brake
+    }
+
+    /// Whether the query or a metric keeps any more devices from being admitted.
+    pub(crate) fn awaits_signal(&self) -> bool {
+        self.verdict_of(GateTest::Query).max(self.verdict_of(GateTest::Metrics)) >= TestVerdict::Brake
+    }
+
+    /// Whether a fixed limit would be exceeded if the pending retries failed.
+    pub(crate) fn may_exceed_limit(&self) -> bool {
+        self.verdict_of(GateTest::MaxFailurePercent).max(self.verdict_of(GateTest::MaxFailures)) >= TestVerdict::Brake
+    }
+
+    /// Whether the stage has no device, and needs none.
+    pub(crate) fn is_vacuous(&self, gate: &Gate) -> bool {
+        self.known == 0 && gate.allow_empty
+    }
+
     /// Whether the query must hold before more devices are admitted. Until one runs the release, there may be nothing to measure.
     pub(crate) fn awaits_query(&self) -> bool {
-        self.query.is_some_and(|query| query != QueryState::Holds) && self.all.succeeded + self.adaptive.census.healthy() > 0
+        self.query.is_some_and(|query| query != QueryState::Holds) && self.all.succeeded + self.census.healthy() > 0
     }
 
     /// Whether a metric must be reported before the stage grows or passes. Until a device has soaked, there is none to expect.
     pub(crate) fn awaits_metric(&self) -> bool {
-        self.lacks_metric && self.adaptive.census.healthy() > 0
+        self.lacks_metric && self.census.healthy() > 0
     }
 
     /// The outcomes that status reports. A deferred device has tried, and has no outcome yet.
@@ -84,7 +139,7 @@ impl GateCounts {
 
     /// The same with devices on a strike as failed: the outcomes on which a failure rests.
     pub(crate) fn against(&self) -> Counts {
-        self.with_deferred(self.with_strikes.unwrap_or(self.all))
+        self.with_deferred(self.with_strikes)
     }
 
     /// Replaces the live outcomes with stored ones.
@@ -101,16 +156,10 @@ impl GateCounts {
 /// The current state of a group of devices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
-    /// Devices that are known.
-    pub(crate) known: u64,
-    /// Of these, devices that run the release.
+    /// Devices that run the release.
     pub(crate) healthy: u64,
-    /// Of these, devices that failed.
+    /// Devices that failed.
     pub(crate) failed: u64,
-    /// Failed devices that an acknowledgement covers.
-    pub(crate) acknowledged: u64,
-    /// Devices without an outcome that reported progress recently.
-    pub(crate) in_progress: u64,
 }
 
 impl Tally {
@@ -130,32 +179,21 @@ pub(crate) struct StageCounts {
     pub(crate) stage: GateCounts,
     /// Of each cell that a known device or an event names.
     pub(crate) cells: BTreeMap<String, GateCounts>,
-    /// By attribute and value, for the attributes by which its gate isolates.
-    pub(crate) values: BTreeMap<(String, String), Tally>,
     /// Devices that began in a stage that has passed and had a test, by its index.
     pub(crate) earlier: BTreeMap<u32, Tally>,
-    /// Devices of all stages that have run the release for long enough, for each age at which one of them failed.
-    pub(crate) by_age: Vec<Tally>,
 }
 
 impl StageCounts {
-    pub(crate) fn of(&self, domain: Option<&str>) -> GateCounts {
-        match domain {
-            None => self.stage,
-            Some(domain) => GateCounts {
-                query: self.stage.query,
-                metrics: self.stage.metrics,
-                lacks_metric: self.stage.lacks_metric,
-                ..self.cells.get(domain).copied().unwrap_or_default()
-            },
-        }
+    pub(crate) fn of(&self, domain: Option<&str>) -> Cow<'_, GateCounts> {
+        domain.map_or(Some(&self.stage), |domain| self.cells.get(domain)).map_or_else(Cow::default, Cow::Borrowed)
     }
 
-    /// The evidence to store with a verdict. Strikes can fail an adaptive gate, so a failure includes them.
+    /// The evidence to store with a verdict. Strikes can fail a gate, so a failure includes them.
     pub(crate) fn evidence(&self, has_failed: bool) -> Evidence {
         let of = |counts: &GateCounts| if has_failed { counts.against() } else { counts.outcomes() };
         let cells = self.cells.iter().map(|(domain, counts)| (domain.clone(), of(counts)));
-        Evidence { stage: of(&self.stage), cells: cells.filter(|(_, counted)| *counted != Counts::default()).collect() }
+        let cells = cells.filter(|(_, counted)| *counted != Counts::default()).collect();
+        Evidence { stage: of(&self.stage), cells, failed_test: None }
     }
 
     /// Counts a new problem once for the stage and once per reporting cell.
@@ -165,6 +203,12 @@ impl StageCounts {
         for cell in cells.into_iter().flatten() {
             self.cells.entry(cell.to_owned()).or_default().new_problems += 1;
         }
+    }
+
+    /// The counts of the stage and of each cell, with its domain.
+    pub(crate) fn targets(&mut self) -> impl Iterator<Item = (Option<&str>, &mut GateCounts)> {
+        let cells = self.cells.iter_mut().map(|(domain, counts)| (Some(domain.as_str()), counts));
+        std::iter::once((None, &mut self.stage)).chain(cells)
     }
 
     pub(crate) fn each(&mut self, cell: Option<&str>, mut count: impl FnMut(&mut GateCounts)) {

@@ -5,12 +5,12 @@ use tidegate_fleet::facts::VERSION_ATTRIBUTE;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_machine::rollback;
 use tidegate_model::{
-    Catalog, Held, HeldCause, Lack, Release, RolloutState, Signal, StageState, Timestamp, continuous, pacing, waitlist,
+    Catalog, GateTest, Held, HeldCause, Lack, Release, RolloutState, Signal, StageState, Timestamp, continuous, pacing, waitlist,
 };
 
-use crate::adaptive;
-use crate::adaptive::control::Share;
 use crate::device_reports::DeviceReports;
+use crate::engine::control::Share;
+use crate::engine::{self, TestVerdict};
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::judge::{self, GateTarget};
@@ -25,16 +25,21 @@ use crate::status::Cause;
 const OUTAGE: &str = "possible outage: devices have stopped checking, also those that are not updating";
 
 /// Why a rollout is held.
-pub(crate) struct Finding {
+pub(crate) struct Diagnosis {
     /// The problem, and how to investigate it.
     held: Held,
     /// What the release may have done, if the operator should consider stopping it.
     suspicion: Option<&'static str>,
 }
 
-impl Finding {
+impl Diagnosis {
     pub(crate) fn cause(&self) -> Cause {
         Cause::of_held(&self.held)
+    }
+
+    /// Whether it keeps the release from the devices that have no slot.
+    pub(crate) fn closes_stage(&self) -> bool {
+        self.held.signal == Signal::Contact
     }
 
     /// Adds the command that stops a suspect release. This reads all releases.
@@ -54,7 +59,7 @@ pub(crate) fn held(
     view: &RolloutView<'_>,
     counted: &StageCounts,
     is_frozen: bool,
-) -> Option<Finding> {
+) -> Option<Diagnosis> {
     let now = reports.now;
     if view.rollout().stage_state == StageState::Passed && !is_frozen {
         return held_waitlist(reports, view, &counted.stage);
@@ -63,13 +68,18 @@ pub(crate) fn held(
         return None;
     }
     if is_frozen {
-        return quota::held(reports.catalog, &view.release().id).map(|held| Finding { held, suspicion: None });
+        return quota::held(reports.catalog, &view.release().id).map(|held| Diagnosis { held, suspicion: None });
+    }
+    let summary = reports.ledgers.get(view.release()).map(Ledger::summary);
+    if view.can_close() && view.is_stage_open() && reports.slots(view).is_some_and(|slots| slots.observed.closes_stage()) {
+        let Diagnosis { held, suspicion } = describe(view, None, &counted.stage, summary?);
+        return Some(Diagnosis { held: Held { cause: HeldCause::NoReports, signal: Signal::Contact, ..held }, suspicion });
     }
     if lacks_query(view, counted, now) {
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
         let message = format!("stage {stage}: {result}. Check the query with `tidegate get policy {release}`");
         let held = Held { signal: Signal::Query, ..Held::new(HeldCause::NoReports, message) };
-        return Some(Finding { held, suspicion: None });
+        return Some(Diagnosis { held, suspicion: None });
     }
     // More samples end that by themselves.
     if counted.stage.metrics == MetricVerdict::InDoubt {
@@ -82,39 +92,39 @@ pub(crate) fn held(
         let counts = counted.of(target.domain);
         let is_quiet = held_at(reports, view, target).is_some_and(|at| at <= now);
         let is_empty = counts.known == 0 && target.begins_at(view).is_some_and(|at| at.plus(view.period()) <= now);
+        let is_waiting = counts.mostly_waits && !counts.loses_contact() && !counts.stalls_in_slice();
         match target.verdict(view, &counts, now) {
-            _ if counts.adaptive.loses_proven => true,
+            _ if counts.verdict_of(GateTest::LostProven) == TestVerdict::Hold => true,
             _ if counts.awaits_blocked => false,
-            _ if counts.adaptive.census.total() == 0 && is_left_to_newer => false,
-            _ if counts.adaptive.is_waiting && patient_until(reports, view, target).is_some_and(|until| now < until) => false,
-            _ if counts.adaptive.awaits_crashes && !counts.adaptive.is_stalled => false,
+            _ if counts.census.total() == 0 && is_left_to_newer => false,
+            _ if is_waiting && patient_until(reports, view, target).is_some_and(|until| now < until) => false,
+            _ if counts.awaits_crashes() && !counts.is_stalled() => false,
             // A device that checks rarely may take many bakes to prove its success.
-            _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
+            _ if counts.census.soaking > 0 && !counts.is_stalled() => false,
             // The rollout has been held, and is growing again.
             _ if is_resuming(view, &counts) => false,
             Verdict::Fail(_) | Verdict::Finishing | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
             Verdict::Lacks(Lack::Sample | Lack::Success | Lack::Devices) => is_quiet || counts.awaited == 0,
-            Verdict::Unsettled => is_quiet || is_empty || counts.adaptive.is_stalled,
-            Verdict::Baking => counts.adaptive.is_stalled || (is_quiet && target.bake_ends_at().is_some_and(|at| at <= now)),
+            Verdict::Unsettled => is_quiet || is_empty || counts.is_stalled(),
+            Verdict::Baking => counts.is_stalled() || (is_quiet && target.bake_ends_at().is_some_and(|at| at <= now)),
         }
     };
     let targets = automatic_targets(view);
     let target = targets.iter().find(is_held)?;
-    let summary = reports.ledgers.get(view.release()).map(Ledger::summary);
     Some(describe(view, target.domain, &counted.of(target.domain), summary.unwrap_or(&Summary::default())))
 }
 
 /// After the last stage, only a waitlist can be held: by the devices that have lost contact or do not finish.
-fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Finding> {
+fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Diagnosis> {
     waitlist::of(view.release(), &view.policy).filter(|_| view.rollout().state != RolloutState::Paused)?;
     let ledger = reports.ledgers.get(view.release())?;
-    let is_blocked = ledger.tests(view.stage()?)?.is_blocked_by_overdue(&ledger.summary().population);
-    (counts.adaptive.loses_contact || is_blocked).then(|| describe(view, None, counts, ledger.summary()))
+    let is_blocked = reports.slots(view)?.observed.is_blocked_by_overdue();
+    (counts.loses_contact() || is_blocked).then(|| describe(view, None, counts, ledger.summary()))
 }
 
 /// Whether all devices that began are proven, and others have a slot.
 fn is_resuming(view: &RolloutView<'_>, counts: &GateCounts) -> bool {
-    let census = &counts.adaptive.census;
+    let census = &counts.census;
     view.stage().is_some_and(pacing::is_paced)
         && census.waiting > 0
         && census.proven > 0
@@ -126,7 +136,7 @@ pub(crate) fn lacks_query(view: &RolloutView<'_>, counted: &StageCounts, now: Ti
     let has_baked = |target: &GateTarget<'_>| target.bake_ends_at().is_some_and(|at| at <= now);
     counted.stage.query == Some(QueryState::Unavailable)
         && view.is_stage_open()
-        && (counted.stage.adaptive.census.proven > 0 || automatic_targets(view).iter().any(has_baked))
+        && (counted.stage.census.proven > 0 || automatic_targets(view).iter().any(has_baked))
 }
 
 /// When the rollout may become held without a new report.
@@ -147,7 +157,7 @@ fn automatic_targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
 /// When the stage last made progress.
 fn quiet_since(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
     // A pause that came before the success extends nothing. Its end is not stored, but it has changed the rules of the ledger.
-    let resumed_by = reports.ledgers.get(view.release()).filter(|_| target.gate.learn).map(|ledger| ledger.built_at);
+    let resumed_by = reports.ledgers.get(view.release()).filter(|_| target.has_test()).map(|ledger| ledger.built_at);
     let last_success = reports.last_success(view).map(|at| match resumed_by {
         Some(_) if view.rollout().held().is_some() => at,
         Some(resumed_by) => resumed_by.clamp(at, at.plus(view.rollout().stage_paused)),
@@ -163,26 +173,25 @@ fn patient_until(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &G
 
 fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
     let rollout = view.rollout();
-    let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::resumed_at);
+    let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.has_test()).and_then(Ledger::resumed_at);
     let since = quiet_since(reports, view, target)?;
     let pace = reports.ledgers.get(view.release()).map_or(view.period(), |ledger| ledger.rules().pace());
-    let outage = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.gate.learn);
+    let outage = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.has_test());
     let resent_at = outage.and_then(|outage| outage.grace(rollout.stage_opened_at?)).map(|grace| grace.until);
     // Devices whose hold has just ended need one bake to check, and one to install. So do those that an outage has kept waiting.
     let resumed = unblocked_at.max(resent_at).map(|at| at.plus(pace.times(2)));
     Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(resumed)
 }
 
-fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, summary: &Summary) -> Finding {
+fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, summary: &Summary) -> Diagnosis {
     let (release, product) = (&view.release().id, &view.release().product);
-    let (census, own) = (&counts.adaptive.census, &counts.own);
-    let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
+    let (census, own) = (&counts.census, &counts.own);
+    let has_test = view.has_test();
     let devices = format!("tidegate device list --known --product {product}");
-    let lost_proven = summary.lost_proven.as_ref().map(|(_, arms)| adaptive::lost_proven_finding(None, *arms));
-    let are_missing =
-        counts.adaptive.loses_contact || lost_proven.is_some() || census.missing + census.silent > census.unfinished();
+    let lost_proven = summary.lost_proven.as_ref().map(|(_, arms)| engine::lost_proven_finding(None, *arms));
+    let are_missing = counts.loses_contact() || lost_proven.is_some() || census.missing + census.silent > census.unfinished();
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
-    let slice = summary.lost_proven.as_ref().map_or_else(|| adaptive::overdue_slice(&summary.population), |it| it.0.clone());
+    let slice = summary.lost_proven.as_ref().map_or_else(|| engine::overdue_slice(&summary.population), |it| it.0.clone());
     let outcomes = format!("tidegate {}", outcomes_command(release.as_str(), slice.as_deref()));
     let prefix = slice.as_ref().map(|slice| format!("{slice}: ")).unwrap_or_default();
     let no_metric = summary.unreported_metric.as_ref().filter(|_| counts.awaits_metric() && !are_missing);
@@ -193,7 +202,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         (HeldCause::NoDevices, "no known device matches it", devices)
     } else if let Some(problem) = &no_metric {
         (HeldCause::NoReports, problem.as_str(), format!("tidegate get policy {release}"))
-    } else if is_adaptive && census.started() == 0 {
+    } else if has_test && census.started() == 0 {
         let problem = "no admitted device has been offered the release; each must check within one bake, and report a version that can update to it";
         (HeldCause::NoOffers, problem, format!("tidegate check --product {product} --device KEY --explain"))
     } else if let Some(problem) = &lost_proven {
@@ -204,17 +213,17 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         (HeldCause::NoReports, "devices have stopped checking since they began to update", outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
-    } else if counts.adaptive.is_worse && census.unfinished() + census.deferred > 0 {
+    } else if counts.looks_bad && census.unfinished() + census.deferred > 0 {
         (HeldCause::TooFewSuccesses, "devices have failed, and the verdict depends on others that have not finished", outcomes)
     } else if is_unconfirmed {
-        (HeldCause::NoReports, adaptive::NONE_FINISHED, outcomes)
-    } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
+        (HeldCause::NoReports, engine::NONE_FINISHED, outcomes)
+    } else if own.running + census.deferred > 0 || (!has_test && counts.awaited > 0) {
         (HeldCause::NoReports, "admitted devices report no outcome", outcomes)
     } else {
         (HeldCause::TooFewSuccesses, "too few devices have succeeded", outcomes)
     };
-    let numbers = if is_adaptive {
-        adaptive::summary(census, lost_proven.is_some())
+    let numbers = if has_test {
+        engine::summary(census, lost_proven.is_some())
     } else {
         format!("{} succeeded, {} failed, {} without an outcome", own.succeeded, own.failed, counts.awaited)
     };
@@ -233,7 +242,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let known = format!("{} known device{}", counts.known, if counts.known == 1 { "" } else { "s" });
     let message = format!("stage {stage}{place}: {prefix}{problem} ({known}; {numbers}). Investigate with `{command}`{skip}");
     let signal = if cause == HeldCause::NoReports && lost_proven.is_some() { Signal::ProvenContact } else { Signal::Outcomes };
-    Finding { held: Held { cause, signal, slice, message }, suspicion }
+    Diagnosis { held: Held { cause, signal, slice, message }, suspicion }
 }
 
 /// The arguments that show a release's outcomes, with the slice in rows of its own.

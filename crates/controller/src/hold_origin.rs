@@ -1,7 +1,7 @@
 //! Why a hold exists. The cluster's own holds are stored like any other, so that every edge and SDK obeys them.
 
-use tidegate_machine::settings::CONTROLLER;
-use tidegate_model::{Hold, HoldKind, missing_files};
+use tidegate_machine::stopped_slices;
+use tidegate_model::{Hold, missing_files};
 
 use crate::quota;
 
@@ -15,7 +15,7 @@ pub enum HoldOrigin {
     /// Reports about the release are refused.
     RefusedReports,
     /// A gate found that failures are confined to the selected devices.
-    Isolation,
+    StoppedSlice,
 }
 
 impl HoldOrigin {
@@ -26,8 +26,8 @@ impl HoldOrigin {
             Self::MissingFiles
         } else if hold.release.as_ref().is_some_and(|release| hold.id == quota::hold_id(release)) {
             Self::RefusedReports
-        } else if hold.kind == HoldKind::Safeguard && hold.author.as_str() == CONTROLLER {
-            Self::Isolation
+        } else if stopped_slices::release_of(hold).is_some() {
+            Self::StoppedSlice
         } else {
             Self::Operator
         }

@@ -1,22 +1,19 @@
 //! Turns gate verdicts into controller steps.
 
 use tidegate_machine::ReasonCode;
-use tidegate_model::{CellState, Domains, Evidence, Gate, Lack, Stage, StageState, StepAction, Timestamp};
+use tidegate_model::{CellState, Domains, Evidence, FailedTest, Gate, GateTest, Lack, Stage, StageState, StepAction, Timestamp};
 
-use crate::failure::Failure;
+use crate::engine::Finding;
 use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{GateCounts, StageCounts};
-use crate::isolation;
-use crate::ledgers::Unread;
 use crate::rollout_view::RolloutView;
-
-/// Reason of a rollout whose gate failed.
-pub(crate) const GATE_FAILED: &str = ReasonCode::GateFailed.as_str();
 
 /// The stage or cell that a gate evaluates.
 pub(crate) struct GateTarget<'a> {
     pub(crate) domain: Option<&'a str>,
     pub(crate) gate: Gate,
+    /// False for a cell that passes as soon as it settles.
+    is_tested: bool,
     /// The gate whose sample decides when it settles.
     settles_by: Gate,
     opened_at: Timestamp,
@@ -48,6 +45,7 @@ fn stage_target<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> 
     vec![GateTarget {
         domain: None,
         gate: gate.clone(),
+        is_tested: true,
         settles_by: gate.clone(),
         opened_at,
         settled_at: rollout.stage_settled_at,
@@ -69,7 +67,15 @@ fn cell<'a>(view: &RolloutView<'_>, domains: &Domains, gate: &Gate, value: &'a s
         Gate { allow_empty: gate.allow_empty, manual: gate.manual, ..Gate::default() }
     };
     let (settled_at, shortfall) = (cell.settled_at, cell.lack);
-    Some(GateTarget { domain: Some(value), gate, settles_by, opened_at: cell.opened_at?, settled_at, shortfall })
+    Some(GateTarget {
+        domain: Some(value),
+        gate,
+        is_tested: domains.gate_each,
+        settles_by,
+        opened_at: cell.opened_at?,
+        settled_at,
+        shortfall,
+    })
 }
 
 impl GateTarget<'_> {
@@ -79,7 +85,8 @@ impl GateTarget<'_> {
             Some(ends_at) if now < ends_at => BakeState::Baking,
             Some(_) => BakeState::Baked,
         };
-        gate::verdict(&self.gate, counts, bake_state, view.rollout().approvals.len() as u64)
+        let findings = if self.is_tested { &counts.findings[..] } else { &[] };
+        gate::verdict(&self.gate, counts, findings, bake_state, view.rollout().approvals.len() as u64)
     }
 
     /// When time alone can change the verdict: at the end of the exposure and of the bake.
@@ -99,6 +106,10 @@ impl GateTarget<'_> {
         self.settled_at.map(|at| at.plus(self.gate.bake))
     }
 
+    pub(crate) fn has_test(&self) -> bool {
+        self.gate.sequential_test.is_some()
+    }
+
     fn domain(&self) -> Option<String> {
         self.domain.map(str::to_owned)
     }
@@ -106,7 +117,7 @@ impl GateTarget<'_> {
     fn step(&self, view: &RolloutView<'_>, counts: &GateCounts, now: Timestamp) -> Option<StepAction> {
         let domain = self.domain();
         match self.verdict(view, counts, now) {
-            Verdict::Fail(failure) => Some(fail(domain, failure)),
+            Verdict::Fail(_) => gate::failure(&counts.findings).map(|finding| fail(domain, finding)),
             _ if self.gate.manual => None,
             Verdict::Unsettled => self.settle(view, counts, now),
             Verdict::Baking | Verdict::Finishing => None,
@@ -120,8 +131,7 @@ impl GateTarget<'_> {
         if now < begins_at {
             return None;
         }
-        let is_vacuous = counts.known == 0 && self.gate.allow_empty;
-        if gate::is_settled(&self.settles_by, counts) || is_vacuous {
+        if gate::is_settled(&self.settles_by, counts) || counts.is_vacuous(&self.gate) {
             return Some(StepAction::Settle { domain: self.domain() });
         }
         let is_over = now >= begins_at.plus(self.gate.bake);
@@ -141,24 +151,22 @@ impl GateTarget<'_> {
     }
 }
 
-fn fail(domain: Option<String>, failure: Failure) -> StepAction {
-    let reason = match failure {
-        Failure::NewProblem => ReasonCode::NewProblem,
-        Failure::Query => ReasonCode::QueryFailed,
-        Failure::Metric => ReasonCode::MetricFailed,
-        Failure::Crashes => ReasonCode::MoreCrashes,
-        Failure::Silence => ReasonCode::MoreSilent,
-        Failure::Share
-        | Failure::Number
-        | Failure::Test
-        | Failure::Model
-        | Failure::Slice
-        | Failure::Windowed
-        | Failure::Strikes
-        | Failure::SmallSample
-        | Failure::Age => ReasonCode::GateFailed,
+fn fail(domain: Option<String>, finding: &Finding) -> StepAction {
+    let reason = match finding.test {
+        GateTest::NewProblem => ReasonCode::NewProblem,
+        GateTest::Query => ReasonCode::QueryFailed,
+        GateTest::Metrics => ReasonCode::MetricFailed,
+        GateTest::CrashRate => ReasonCode::MoreCrashes,
+        GateTest::LongSilence | GateTest::LostContact => ReasonCode::MoreSilent,
+        _ => ReasonCode::GateFailed, // The other tests have no code of their own.
     };
-    StepAction::Fail { domain, reason: reason.as_str().to_owned(), evidence: Evidence::default() }
+    fail_because(domain, reason, finding)
+}
+
+/// The step for a finding that stops the release. Its counts are added later.
+pub(crate) fn fail_because(domain: Option<String>, reason: ReasonCode, Finding { test, slice, .. }: &Finding) -> StepAction {
+    let evidence = Evidence { failed_test: Some(FailedTest { test: *test, slice: slice.clone() }), ..Evidence::default() };
+    StepAction::Fail { domain, reason: reason.as_str().to_owned(), evidence }
 }
 
 /// The step due for the current stage. Failures take precedence.
@@ -171,49 +179,23 @@ pub(crate) fn step(view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp
     if let Some(failed) = view.stage().and_then(|stage| untargeted_failure(view, stage, counted)) {
         return Some(failed);
     }
-    if isolation::has_failing_value(view, counted) {
-        return Some(fail(None, Failure::Test));
-    }
     // Nothing advances while a freeze lasts.
     if is_frozen { None } else { steps().next() }
-}
-
-/// The counts if all unread devices were healthy, and in every stage and cell. A failure that remains in these is certain.
-pub(crate) fn at_best(view: &RolloutView<'_>, counted: &StageCounts, unread: Unread) -> StageCounts {
-    let mut best = counted.clone();
-    best.earlier.values_mut().for_each(|tally| tally.healthy += unread.attempts);
-    let Some(gate) = view.stage().and_then(|stage| stage.gate.as_ref()) else { return best };
-    for counts in std::iter::once(&mut best.stage).chain(best.cells.values_mut()) {
-        counts.in_progress += unread.attempts;
-        // An adaptive gate counts an offer as an attempt. Devices that may not exist must not complete the sample.
-        if counts.all.attempted >= u64::from(gate.min_sample) {
-            counts.all.attempted += unread.attempts + if gate.adaptive { unread.offers } else { 0 };
-        }
-    }
-    best
 }
 
 /// A failure outside the current targets: of the stage while cells are pending, of a passed cell, or a new problem reported
 /// outside all evaluated cells.
 fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCounts) -> Option<StepAction> {
-    let gate = stage.gate.as_ref().filter(|_| view.is_stage_open())?;
+    stage.gate.as_ref().filter(|_| view.is_stage_open())?;
     let domains = stage.domains.as_ref()?;
-    let failure = |domain: Option<&str>| gate::failure(gate, &counted.of(domain));
-    let of_stage = failure(None);
-    let failure = if domains.gate_each {
-        let cells = &view.rollout().cells;
-        let has_passed = |value: &&String| cells.get(*value).is_some_and(|cell| cell.state == CellState::Passed);
-        let of_cells = domains.values.iter().filter(has_passed).find_map(|value| failure(Some(value)));
-        // These failures cannot be attributed to a cell.
-        of_cells.or(of_stage.filter(|failure| {
-            counted.stage.adaptive.failure == Some(*failure)
-                || matches!(
-                    failure,
-                    Failure::NewProblem | Failure::Query | Failure::Metric | Failure::Age | Failure::Crashes | Failure::Silence
-                )
-        }))
-    } else {
-        of_stage
-    };
-    failure.map(|failure| fail(None, failure))
+    if !domains.gate_each {
+        return gate::failure(&counted.stage.findings).map(|finding| fail(None, finding));
+    }
+    let has_passed = |value: &&String| view.rollout().cells.get(*value).is_some_and(|cell| cell.state == CellState::Passed);
+    let mut passed = domains.values.iter().filter(has_passed).filter_map(|value| counted.cells.get(value));
+    // The fixed limits apply to each cell.
+    let applies =
+        |it: &&Finding| !matches!(it.test, GateTest::MaxFailurePercent | GateTest::MaxFailures | GateTest::PassedStages);
+    let finding = passed.find_map(|cell| gate::failure(&cell.findings)).or_else(|| counted.stage.stops().find(applies))?;
+    Some(fail(None, finding))
 }

@@ -1,20 +1,18 @@
 //! Late failures: the sequential test of a passed stage keeps running, so canaries that fail days later stop the rollout.
 
+use std::collections::BTreeMap;
+
 use tidegate_fleet::FleetState;
 use tidegate_fleet::index::min_key;
 use tidegate_machine::ReasonCode;
-use tidegate_model::{
-    Catalog, Evidence, LATE_TROUBLE, Outcomes, Release, RolloutState, SequentialTest, Stage, StageState, StepAction, continuous,
-};
+use tidegate_model::{Catalog, GateTest, Outcomes, Release, RolloutState, SequentialTest, StageState, StepAction, continuous};
 
-use crate::ages;
-use crate::failure::Failure;
+use crate::engine::{Limit, table};
 use crate::gate_counts::{StageCounts, Tally};
 use crate::limits::{FALSE_ALARMS, LATE_FALSE_ALARMS};
-use crate::metrics::MetricVerdict;
-use crate::queries::QueryState;
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
+use crate::{ages, judge};
 
 /// The stages that have passed and had a test.
 pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32, SequentialTest)> + 'a {
@@ -41,37 +39,34 @@ pub(crate) fn fails_unmonitored(catalog: &Catalog, fleet_state: &FleetState, rel
         && failures.any(|(_, (_, at))| Some(*at) > since)
 }
 
-/// The failure step due to passed stages, if any. The threshold rises with the number of devices, to correct for repeated tests.
-pub(crate) fn failure(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
-    let devices: u64 = counted.earlier.values().map(|tally| tally.healthy + tally.failed).sum();
+/// The devices of a passed stage, or of one age, that fail its test. The threshold rises with the number of devices, to correct for
+/// repeated tests.
+pub(crate) fn failing_stage(view: &RolloutView<'_>, earlier: &BTreeMap<u32, Tally>, by_age: &[Tally]) -> Option<(Tally, Limit)> {
+    let devices: u64 = earlier.values().map(|tally| tally.healthy + tally.failed).sum();
     let false_alarms = LATE_FALSE_ALARMS / devices.max(1) as f64;
-    let of_stage = tests(view)
-        .filter_map(|(index, test)| Some((test, counted.earlier.get(&index)?)))
-        .find(|(test, tally)| Weights::of(*test).stop(tally.failed, tally.healthy, false_alarms));
-    let by_age = || tests(view).find_map(|(_, test)| ages::failing(&counted.by_age, Weights::of(test)));
-    let outcomes = |tally: &Tally| Outcomes {
-        attempted: tally.healthy + tally.failed,
-        succeeded: tally.healthy,
-        failed: tally.failed,
-        ..Outcomes::default()
-    };
-    // An adaptive gate counts the devices of all stages itself, but has no target once the last stage has passed.
-    let has_failed = counted.stage.adaptive.failure.is_some()
-        || counted.stage.query == Some(QueryState::Failed)
-        || counted.stage.metrics == MetricVerdict::Failed;
+    let tests = || tests(view).map(|(index, test)| (index, Weights::of(test)));
+    let mut of_stages = tests().filter_map(|(index, test)| Some((*earlier.get(&index)?, test)));
+    let of_stage = of_stages.find(|(tally, test)| test.stop(tally.failed, tally.healthy, false_alarms));
+    let by_age = || tests().find_map(|(_, test)| Some((ages::failing(by_age, test)?, test)));
+    of_stage.or_else(by_age).map(|(tally, test)| (tally, test.limit()))
+}
+
+/// The failure step that is due although no open stage has failed.
+pub(crate) fn failure(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
     let is_over = view.rollout().stage_state == StageState::Passed || view.rollout().was_completed;
-    let of_adaptive = (has_failed && is_over).then(|| counted.stage.against());
-    let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
-    // The test that failed may have been of a few devices only.
-    let stage = if is_over && view.stage().is_some_and(Stage::is_adaptive) { counted.stage.against() } else { stage };
-    let evidence = Evidence { stage, ..Evidence::default() };
-    // This reason starts no automatic rollback.
-    let is_silence = counted.stage.adaptive.failure == Some(Failure::Silence) && of_stage.is_none() && by_age().is_none();
-    let is_metric = counted.stage.metrics == MetricVerdict::Failed && counted.stage.adaptive.failure.is_none();
-    let reason = match (is_silence, is_metric && continuous::is_on(catalog, view.release())) {
-        (true, _) => ReasonCode::MoreSilent.as_str(),
-        (false, true) => ReasonCode::MetricFailed.as_str(),
-        (false, false) => LATE_TROUBLE,
+    let stops = counted.stage.stops().filter(|it| it.test == GateTest::PassedStages || is_over && table::outlasts_stage(it.test));
+    let reason = |test| match test {
+        // This reason starts no automatic rollback.
+        GateTest::LostContact if view.has_continuous_gate() => ReasonCode::MoreSilent,
+        GateTest::Metrics if continuous::is_on(catalog, view.release()) => ReasonCode::MetricFailed,
+        _ => ReasonCode::LateTrouble, // The other tests have no code of their own.
     };
-    Some(StepAction::Fail { domain: None, reason: reason.to_owned(), evidence })
+    let finding = stops.min_by_key(|finding| reason(finding.test) != ReasonCode::LateTrouble)?;
+    let mut step = judge::fail_because(None, reason(finding.test), finding);
+    // Once the stages are over, the evidence is that of all devices: the test may have been of a few only.
+    let own = finding.reading.counted.filter(|_| finding.test == GateTest::PassedStages && !(is_over && view.has_test()));
+    if let (StepAction::Fail { evidence, .. }, Some((failed, attempted))) = (&mut step, own) {
+        evidence.stage = Outcomes { attempted, succeeded: attempted - failed, failed, ..Outcomes::default() };
+    }
+    Some(step)
 }

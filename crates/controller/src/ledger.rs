@@ -20,10 +20,10 @@ use self::entry::{Labels, TRAITS_MAX};
 use self::leases::Leases;
 pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
-use crate::adaptive::Membership;
-use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted, Share};
-use crate::adaptive::{Population, Tests, Unsettled, WeakProof};
 use crate::ages::Ages;
+use crate::engine::Membership;
+use crate::engine::control::{Arms, Comparison, ContactBaseline, Counted};
+use crate::engine::{Population, Tests, Unsettled, WeakProof};
 use crate::gate_counts::{Counts, StageCounts};
 use crate::metrics::{Finding, Sums};
 
@@ -60,13 +60,15 @@ pub(crate) struct Summary {
     /// Whether the ledger has all devices. Until then its control group is partial, so no crash or silence counts as a failure.
     is_complete: bool,
     pub(crate) counts: StageCounts,
-    /// The devices by standing, under an adaptive gate.
+    /// The devices by standing.
     pub(crate) population: Population,
     /// The attributes that slice it, besides the model and the board.
     pub(crate) sliced_by: BTreeSet<String>,
+    /// The attribute and the value of each of its slices that has one, by the name of the slice.
+    pub(crate) attribute_values: BTreeMap<String, (String, String)>,
     /// The active targets that need an offer. Until the last stage has passed, only the blocked ones.
     pub(crate) unstarted: Population,
-    /// Under a gate that learns, the targets that lost their slot, and have not been seen since the stage opened.
+    /// The targets that lost their slot, and have not been seen since the stage opened.
     pub(crate) absent: Population,
     /// Its crashes and those of its control group.
     pub(crate) crashes: Comparison,
@@ -86,8 +88,6 @@ pub(crate) struct Summary {
     pub(crate) lost_proven: Option<(Option<String>, Arms)>,
     /// The rollout's stored hold, if lost proven devices have caused it.
     hold: Option<Held>,
-    /// The sampled proven devices, and those that are overdue, whatever the control group does.
-    pub(crate) overdue_proven: Share,
     /// The comparisons of device metrics.
     pub(crate) metrics: Vec<Finding>,
     /// A metric that the policy limits, and that no updated device has reported after its soak.
@@ -119,11 +119,11 @@ pub(crate) struct Candidate<'a> {
     pub(crate) key: &'a DeviceKey,
     /// False for a dismissed device.
     pub(crate) is_new: bool,
-    /// Its slices under an adaptive gate.
+    /// Its slices.
     pub(crate) slices: Membership<'a>,
     /// The names of its further slices.
     pub(crate) traits: [Option<&'a str>; TRAITS_MAX],
-    /// Whether it has checked since an adaptive stage opened.
+    /// Whether it has checked since the stage opened.
     pub(crate) is_present: bool,
     pub(crate) claim: Claim,
 }
@@ -216,6 +216,10 @@ impl Ledger {
             }
             self.candidates.apply(candidate, change);
         }
+        self.summary = None;
+        if row.is_stranger {
+            return;
+        }
         if let Some((installed_at, failed_at)) = self.rules.lifetime(row) {
             self.ages.add_installed(installed_at, delta);
             failed_at.into_iter().for_each(|end| self.ages.add_failed(installed_at, end, delta));
@@ -223,7 +227,6 @@ impl Ledger {
         if let Some((device, timing)) = self.rules.contribution(row, &mut self.labels).zip(self.rules.timing) {
             self.metrics.apply(&self.rules.metrics, self.rules.lease_terms, timing.soak, &device, delta);
         }
-        self.summary = None;
     }
 
     /// Moves to `now` and brings the summary up to date. Returns whether anything has changed since the last call.
@@ -252,7 +255,7 @@ impl Ledger {
         self.summary.as_ref().expect("every update ends with `advance`")
     }
 
-    /// `None` unless the stage has an adaptive gate.
+    /// `None` unless the stage's gate has a sequential test.
     pub(crate) fn tests(&self, stage: &Stage) -> Option<Tests> {
         let Summary { contact, population, crashes, unsettled, .. } = self.summary();
         Tests::of(stage, self.rules.timing, *contact, &population.admitted, crashes, *unsettled)

@@ -16,8 +16,8 @@ use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId
 
 use self::scan::Budget;
 use self::tracked::{Cursor, Tracked};
-use crate::adaptive::Overtaken;
 use crate::diff::{changed_keys, changed_members};
+use crate::engine::Overtaken;
 use crate::fleet::Fleet;
 use crate::grace::{Grace, Outage};
 use crate::ledger::{Change, Ledger, Rules};
@@ -35,6 +35,8 @@ pub(crate) struct Ledgers {
     by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
     /// For each paced rollout, the paced ones that continue behind it or were rolled back there, with their distance.
     overtaken: BTreeMap<ReleaseId, BTreeSet<(usize, ReleaseId)>>,
+    /// Whether every device that reports on a release is taken to have had its offer.
+    pub(crate) assumes_offers: bool,
     /// Device rows read so far.
     pub(crate) rows_read: u64,
 }
@@ -127,6 +129,7 @@ impl Ledgers {
         }
         let previous = std::mem::take(self);
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
+        self.assumes_offers = previous.assumes_offers;
         self.overtaken = overtaken(catalog, wanted.values().flatten());
         let restrictions = previous.restrictions.at(catalog, now);
         let concerns_all = !restrictions.has_same_groups(&previous.restrictions);
@@ -149,8 +152,8 @@ impl Ledgers {
             for view in rollouts {
                 let id = &view.release().id;
                 let timing = before.get(id).and_then(|tracked| tracked.ledger.rules().timing.as_ref());
-                let learned = timing.and_then(|timing| timing.learned);
-                let rules = || Rules::of(&new, &view, learned);
+                let learned = timing.map(|timing| timing.learned);
+                let rules = || Rules::of(&new, &view, learned, previous.assumes_offers);
                 let mut later = continuous::successors(catalog, view.release());
                 let is_outdated = timing.is_some_and(|timing| timing.is_outdated(fleet_state, id, check_interval));
                 let is_stale = stale.contains(id) || is_outdated || later.any(|later| stale.contains(&later.id));

@@ -32,14 +32,14 @@ pub const MISSED_FAILURES: f64 = 0.05;
 pub const LATE_FALSE_ALARMS: f64 = 0.1;
 /// Failures counted per `site` and hour, so that one power cut does not fail a gate.
 pub const SITE_FAILURES_MAX: u32 = 3;
-/// Attribute values isolated per release; after that its gate fails.
-pub const ISOLATED_VALUES_MAX: usize = 3;
-/// A value can be isolated if at most one in this many known devices has it.
-pub const ISOLATED_KNOWN_PART: u64 = 4;
+/// Slices that are stopped for one release; after that its gate fails.
+pub const STOPPED_SLICES_MAX: usize = 3;
+/// A slice is stopped alone if at most one in this many targets is in it.
+pub const STOPPED_SLICE_PART: u64 = 4;
+/// And if chance explains its difference from the other devices with less than this probability.
+pub const SLICE_STOP_FALSE_ALARMS: f64 = 0.003;
 /// Buckets per time until a device is silent. A device counts as silent up to one bucket late.
 pub const SILENCE_BUCKETS: u64 = 96;
-/// How long a progress report makes a device count as healthy, if the gate has no deadline and no shorter bake.
-pub const IN_PROGRESS_MAX: Span = Span::from_secs(60 * 60);
 /// Times since installation that are tested separately and share [`FALSE_ALARMS`]: enough for a year.
 pub const AGES_TESTED: f64 = 136.0;
 /// A gate with only `max_failure_percent` tests parts of the fleet against this multiple of its limit.
@@ -50,7 +50,7 @@ pub const HELD_AFTER_PERIODS: u64 = 5;
 pub const PATIENCE_MAX: Span = Span::from_secs(25 * 60 * 60);
 /// Or after this many deadlines, if that is shorter.
 pub const PATIENCE_DEADLINES: u64 = 100;
-/// Bakes for which an adaptive gate waits for most admitted devices to check. Then it takes the others to be absent.
+/// Bakes for which a gate waits for most admitted devices to check. Then it takes the others to be absent.
 pub const ABSENT_AFTER_PERIODS: u64 = 4;
 
 /// Bakes of presence tracking after which a device that has not checked gets no roster slot.
@@ -69,21 +69,21 @@ pub const CONTACT_CONTROL_DEVICES: (u64, u64) = (100, 1_000);
 pub const CANARY_GROUPS: usize = 3;
 /// Fewer overdue ones hold no rollout: they may have been retired.
 pub const LOST_PROVEN_MIN: u64 = 3;
-/// A gate that learns holds a rollout whose devices lose contact this many times as often as is tolerated or usual.
+/// A gate holds a rollout whose devices lose contact this many times as often as is tolerated or usual.
 pub const LOST_CONTACT_FACTOR: f64 = 3.0;
 /// One of them is overdue after this many of its usual intervals, so that an outage shows there first.
 pub const CONTROL_OVERDUE_INTERVALS: u64 = 2;
 /// After this many it is gone. Only those make a loss of contact usual, because the others mostly return.
 pub const CONTROL_GONE_INTERVALS: u64 = 5;
-/// Deadlines after which an adaptive gate no longer expects a stalled device to finish.
+/// Deadlines after which a gate no longer expects a stalled device to finish.
 pub const LOST_AFTER_DEADLINES: u64 = 5;
 /// A lease lasts at least this fraction of the stage's age, so that devices that check rarely get their turn.
 pub const LEASES_PER_STAGE_AGE: u64 = 4;
-/// An adaptive roster starts with at most one in this many known devices: a third of the active ones, if half are active.
+/// A paced roster starts with at most one in this many known devices: a third of the active ones, if half are active.
 pub const FIRST_KNOWN_PART: u64 = 6;
-/// An adaptive roster grows by at least this fraction of its size while more devices soak, because each step rewrites all of it.
+/// A paced roster grows by at least this fraction of its size while more devices soak, because each step rewrites all of it.
 pub const GROWTH_PART_MIN: usize = 16;
-/// The attribute by which an adaptive gate tests and admits devices separately.
+/// The attribute by which a gate tests and admits devices separately.
 pub const MODEL_ATTRIBUTE: &str = "model";
 /// The name of the slices by previous release.
 pub(crate) const PREVIOUS_RELEASE: &str = "previous release";
@@ -91,7 +91,7 @@ pub(crate) const PREVIOUS_RELEASE: &str = "previous release";
 pub(crate) const PREVIOUS_VERSION: &str = "previous version";
 /// The name of the slice of devices with a maintenance window.
 pub(crate) const WINDOWED_SLICE: &str = "maintenance window";
-/// The other attributes by which a gate that learns does so.
+/// The other attributes by which it does so.
 pub const SLICED_ATTRIBUTES_MAX: usize = 7;
 /// An attribute with more values is no slice.
 pub const SLICE_VALUES_MAX: usize = 64;
@@ -105,7 +105,7 @@ pub const HISTORY_OUTCOMES_MIN: u64 = 50;
 pub const INSTALL_PERCENTILE: u64 = 95;
 /// The highest failure rate that earlier releases can make a gate tolerate.
 pub const USUAL_FAILURES_MAX: f64 = 0.05;
-/// A lease of a gate that learns lasts at least this many of the fleet's check intervals.
+/// A lease lasts at least this many of the fleet's check intervals.
 pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
@@ -175,6 +175,8 @@ pub const FLAPPING_MAX: Span = Span::from_secs(5 * 60);
 pub const RESEND_DELAY_MAX: Span = Span::from_secs(35);
 /// A product with at most this many devices has its outcomes counted by a scan, with exact times.
 pub const TALLY_EXACT_DEVICES_MAX: u64 = 10_000;
+/// Findings that a status lists: those of all devices, and then the worst of the cells and slices.
+pub const FINDINGS_MAX: usize = 30;
 /// Missing and silent devices that a status names.
 pub const MISSING_NAMES_MAX: usize = 10;
 /// Failed devices that a status names after an acknowledgement, when each needs a hold.

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use tidegate_model::{
     Catalog, Command, ControllerStep, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction, Stored,
-    Timestamp, continuous, late_pacing, pacing, policy_of, waitlist,
+    Timestamp, Urgency, continuous, late_pacing, pacing, policy_of, waitlist,
 };
 
 /// A release with its effective policy.
@@ -73,6 +73,23 @@ impl<'a> RolloutView<'a> {
     pub(crate) fn paces_late(&self) -> bool {
         late_pacing::is_part_of(&self.policy)
             && self.stage().zip(self.policy.stages.last()).is_some_and(|(own, last)| own.selector == last.selector)
+    }
+
+    /// Whether the gate of its current stage has a sequential test.
+    pub(crate) fn has_test(&self) -> bool {
+        self.stage().is_some_and(Stage::has_test)
+    }
+
+    /// Whether that gate stays on after its stage.
+    pub(crate) fn has_continuous_gate(&self) -> bool {
+        continuous::has_gate(self.release(), &self.policy)
+    }
+
+    /// Whether a hold of its current stage can keep the release from all devices without a slot.
+    pub(crate) fn can_close(&self) -> bool {
+        let is_judged =
+            self.stage().and_then(Stage::automatic_gate).is_some() && self.rollout().stage_state != StageState::Passed;
+        is_judged && self.has_stages() && self.release().urgency == Urgency::Normal
     }
 
     /// Whether any of its stages has a gate.

@@ -5,13 +5,16 @@
 
 use tidegate_model::{Gate, Ppm, SequentialTest};
 
-use crate::limits::{FALSE_ALARMS, IMPLIED_STOP_FACTOR, MISSED_FAILURES, USUAL_FAILURES_MAX};
+use crate::engine::Limit;
+use crate::limits::{IMPLIED_STOP_FACTOR, MISSED_FAILURES, USUAL_FAILURES_MAX};
 
 /// The log-likelihood ratio of one outcome.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Weights {
     failed: f64,
     healthy: f64,
+    /// The tolerated and the unacceptable rate.
+    rates: (f64, f64),
 }
 
 impl Weights {
@@ -41,7 +44,7 @@ impl Weights {
     }
 
     pub(crate) fn between(tolerate: f64, stop: f64) -> Self {
-        Self { failed: (stop / tolerate).ln(), healthy: ((1.0 - stop) / (1.0 - tolerate)).ln() }
+        Self { failed: (stop / tolerate).ln(), healthy: ((1.0 - stop) / (1.0 - tolerate)).ln(), rates: (tolerate, stop) }
     }
 
     pub(crate) fn sum(self, failed: u64, healthy: u64) -> f64 {
@@ -57,11 +60,15 @@ impl Weights {
         self.sum(failed, healthy) <= MISSED_FAILURES.ln()
     }
 
-    /// How many failures in a row would stop the release, and how many healthy devices would let it pass.
-    pub(crate) fn distances(self, failed: u64, healthy: u64) -> (u64, u64) {
-        let sum = self.sum(failed, healthy);
-        let steps = |distance: f64, step: f64| (distance / step).ceil().max(0.0) as u64;
-        (steps(-FALSE_ALARMS.ln() - sum, self.failed), steps(MISSED_FAILURES.ln() - sum, self.healthy))
+    /// The healthy devices with which so many failures pass.
+    pub(crate) fn healthy_to_pass(self, failed: u64) -> u64 {
+        ((MISSED_FAILURES.ln() - self.sum(failed, 0)) / self.healthy).ceil() as u64
+    }
+
+    /// Its rates, to a hundredth of a percent.
+    pub(crate) fn limit(self) -> Limit {
+        let share = |rate: f64| Ppm::new((rate * 1e4).round() as u32 * 100).unwrap_or(Ppm::EVERYBODY);
+        Limit::Rates { tolerated: share(self.rates.0), unacceptable: share(self.rates.1) }
     }
 }
 
@@ -80,6 +87,7 @@ mod tests {
     use tidegate_model::{Position, Salt};
 
     use super::*;
+    use crate::limits::FALSE_ALARMS;
 
     fn weights(tolerate: u32, stop: u32) -> Weights {
         let share = |percent: u32| Ppm::new(percent * 10_000).unwrap();
@@ -91,9 +99,7 @@ mod tests {
         let test = weights(1, 5);
         assert!(!test.stop(4, 0, FALSE_ALARMS) && test.stop(5, 0, FALSE_ALARMS));
         assert!(!test.pass(0, 72) && test.pass(0, 73));
-        assert_eq!(test.distances(0, 0), (5, 73));
-        assert_eq!(test.distances(1, 30), (5, 82), "a failure costs as much as 39 healthy devices bring");
-        assert_eq!(test.distances(5, 73), (2, 195));
+        assert_eq!([0, 1].map(|failed| test.healthy_to_pass(failed)), [73, 112], "a failure costs 39 healthy devices");
     }
 
     #[test]

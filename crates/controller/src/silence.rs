@@ -9,7 +9,7 @@ use tidegate_fleet::census::silent_after;
 use tidegate_fleet::limits::COMPARISON_FALSE_ALARMS;
 use tidegate_model::{Exposure, Product, ReleaseId, Span, Stage, Timestamp};
 
-use crate::adaptive::control::Arms;
+use crate::engine::control::Arms;
 use crate::limits::{CONTROL_GONE_INTERVALS, SILENCE_BUCKETS};
 use crate::rollout_view::RolloutView;
 

@@ -156,7 +156,9 @@ impl Statuses {
                 .filter(|_| is_active || has_passed)
                 .and_then(|counters| counters.held.clone())
                 .or_else(|| release.rollout.held()),
-            failing_slice: counters.and_then(|counters| counters.failing_slice.clone()),
+            failing_slice: counters
+                .and_then(|counters| counters.failing_slice.clone())
+                .or_else(|| release.rollout.evidence.failed_test.as_ref()?.slice.clone().filter(|_| counters.is_none())),
             proposal: open.first().map(|it| it.id),
             stale_rollback: stale.iter().rfind(|it| is_own(it)).filter(|_| needs_rollback).map(|it| it.id),
             estimated_finish: None,
@@ -200,6 +202,13 @@ impl Statuses {
         self.fleet_state.as_ref().is_some_and(|fleet_state| crate::late::fails_unmonitored(&self.catalog, fleet_state, release))
     }
 
+    /// Whether the latest release of a cohort has completed without a slice that its gate has stopped.
+    #[must_use]
+    pub fn leaves_slice_behind(&self, release: &Release) -> bool {
+        let is_latest = release.rollout.state == RolloutState::Completed && release.next.is_none();
+        is_latest && tidegate_machine::stopped_slices::holds(&self.catalog, &release.id).next().is_some()
+    }
+
     /// Why agents that verify signatures refuse a release that is in progress, or is the latest of its cohort.
     #[must_use]
     pub fn refusal_by_agents(&self, release: &Release) -> Option<Cause> {
@@ -239,8 +248,8 @@ impl Statuses {
         let stage = match counters {
             Some(counters) => Some(counters.stage),
             None if !rollout.evidence.is_empty() => Some(rollout.evidence.stage),
-            // An adaptive gate counts the devices of all stages.
-            None if status.stage().is_some_and(Stage::is_adaptive) => total,
+            // A sequential test counts the devices of all stages.
+            None if status.stage().is_some_and(Stage::has_test) => total,
             None => by_stage.map(|by_stage| by_stage.get(&Some(rollout.stage_index)).copied().unwrap_or_default()),
         };
         DeviceCounts {
@@ -320,16 +329,22 @@ impl Status<'_> {
         !self.cause().stops_offers()
     }
 
+    /// Whether its gate has stopped it for a slice, and it goes on for the others. That needs attention until a newer release follows.
+    #[must_use]
+    pub fn has_stopped_slice(&self) -> bool {
+        self.has(Cause::SliceStopped) && self.is_offered() && self.release.next.is_none()
+    }
+
     /// Whether it is published, and neither completed nor withdrawn.
     #[must_use]
     pub fn is_in_progress(&self) -> bool {
         matches!(self.release.rollout.state, RolloutState::Active | RolloutState::Paused)
     }
 
-    /// The outcomes of all stages. While an adaptive gate counts them, devices that went silent are among the failed ones.
+    /// The outcomes of all stages. While a sequential test counts them, devices that went silent are among the failed ones.
     #[must_use]
     pub fn outcomes(&self) -> Option<Outcomes> {
-        if self.is_in_progress() && self.stage().is_some_and(Stage::is_adaptive) { self.counts.stage } else { self.counts.total }
+        if self.is_in_progress() && self.stage().is_some_and(Stage::has_test) { self.counts.stage } else { self.counts.total }
     }
 
     /// The phase of the current stage of an ACTIVE rollout, whether it is offered or not.

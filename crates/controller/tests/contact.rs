@@ -23,7 +23,7 @@ fn devices_are_healthy_only_once_they_are_proven() {
 
 #[test]
 fn missing_devices_stay_missing_when_an_operator_advances_the_stage() {
-    let mut fleet = Fleet::continuous(60);
+    let mut fleet = Fleet::new(60);
     fleet.play(4, |_| IS_CUT_OFF).runner.act("r1", crate::support::ADVANCE);
     assert!(fleet.status().contains("10 missing"), "{}", fleet.status());
 }
@@ -31,7 +31,7 @@ fn missing_devices_stay_missing_when_an_operator_advances_the_stage() {
 #[test]
 fn the_estimated_finish_stays_within_an_eighth_of_the_duration() {
     for size in [5, 150, 500] {
-        let (mut fleet, mut estimates) = (Fleet::continuous(size).polling().introduced(), Vec::new());
+        let (mut fleet, mut estimates) = (Fleet::new(size).polling().introduced(), Vec::new());
         while !fleet.runner.release("r1").rollout.was_completed {
             assert!(fleet.secs < 24 * HOUR, "{}", fleet.status());
             let Runner { controller, state, fleet_state, now, .. } = &mut fleet.runner;
@@ -46,7 +46,7 @@ fn the_estimated_finish_stays_within_an_eighth_of_the_duration() {
 
 #[test]
 fn status_names_a_device_that_fails_again_after_an_acknowledgement() {
-    let mut fleet = Fleet::continuous(60);
+    let mut fleet = Fleet::new(60);
     fleet.play(1, |_| &[(0, Act::Report(RolledBackLocally))]);
     let status = fleet.status();
     assert!(status.contains("failed devices include d") && !status.contains("hold: repair"), "{status}");
@@ -58,7 +58,7 @@ fn status_names_a_device_that_fails_again_after_an_acknowledgement() {
 #[test]
 fn skipping_a_gate_after_a_short_soak_gives_missing_devices_no_new_deadline() {
     let short = Span::from_secs(20);
-    let mut policy = crate::continuous::continuous("r1", |gate| (gate.learn, gate.bake) = (true, short));
+    let mut policy = crate::continuous::continuous("r1", |gate| gate.bake = short);
     for stage in &mut policy.stages {
         if let tidegate_model::Exposure::Proven(proven) = &mut stage.exposure {
             proven.soak = short;
@@ -74,7 +74,7 @@ fn skipping_a_gate_after_a_short_soak_gives_missing_devices_no_new_deadline() {
         assert!(!fleet.runner.at(STEP + 60).release("r1").rollout.gate_failed, "{}", fleet.status());
         fleet.runner.act_because("r1", verb, "urgent");
         let rollout = &fleet.runner.release("r1").rollout;
-        assert!(rollout.gate_failed && fleet.status().contains("60 missing"), "{}", fleet.status());
+        assert!((rollout.gate_failed || rollout.is_closed()) && fleet.status().contains("60 missing"), "{}", fleet.status());
     }
 }
 
@@ -104,7 +104,7 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
 #[test]
 fn the_canaries_of_a_fleet_that_has_just_connected_must_check_like_the_others() {
     for (size, canaries) in [(5, 1), (300, 10)] {
-        let fresh = || Fleet { is_regular: |_, secs| secs >= 4 * STEP, ..Fleet::learning(size) };
+        let fresh = || Fleet { is_regular: |_, secs| secs >= 4 * STEP, ..Fleet::new(size) };
         let mut fleet = fresh();
         fleet.play(12, |_| IS_CUT_OFF);
         assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)), "{}", fleet.status());
@@ -122,14 +122,14 @@ fn the_canaries_of_a_fleet_that_has_just_connected_must_check_like_the_others() 
 fn the_first_canary_earns_no_slots_by_time_while_the_others_soak() {
     const IS_CUT_OFF_LATER: Script = &[(2 * STEP, Act::Report(Succeeded)), (2 * STEP, Act::GoOffline)];
     let is_regular = |device: usize, secs| secs >= 4 * STEP && !device.is_multiple_of(4);
-    let mut fleet = Fleet { is_regular, ..Fleet::learning(300) };
+    let mut fleet = Fleet { is_regular, ..Fleet::new(300) };
     fleet.play(12, |turn| if turn == 0 { IS_CUT_OFF } else { IS_CUT_OFF_LATER });
     assert_eq!(fleet.offered.len(), 10, "{}", fleet.status());
 }
 
 #[test]
 fn time_proves_nothing_while_the_nodes_may_still_be_measuring_the_intervals() {
-    let fleet = |is_regular| Fleet { is_regular, ..Fleet::learning(300) }.polling();
+    let fleet = |is_regular| Fleet { is_regular, ..Fleet::new(300) }.polling();
     let mut balanced = fleet(|_, secs| secs >= 3 * HOUR);
     balanced.play(12, |_| IS_CUT_OFF);
     assert_eq!((balanced.offered.len(), balanced.held()), (10, Some(HeldCause::NoReports)), "{}", balanced.status());
@@ -141,7 +141,7 @@ fn time_proves_nothing_while_the_nodes_may_still_be_measuring_the_intervals() {
 
 #[test]
 fn scripts_that_never_check_again_do_not_hold_a_release_among_regular_devices() {
-    let mut fleet = Fleet { is_regular: |device, _| device % 3 > 0, ..Fleet::learning(300) };
+    let mut fleet = Fleet { is_regular: |device, _| device % 3 > 0, ..Fleet::new(300) };
     for _ in 0..24 {
         fleet.play(1, |_| SUCCEEDS);
         fleet.offered.iter_mut().filter(|(device, _)| *device % 3 == 0).for_each(|(_, (script, _))| *script = IS_CUT_OFF);
@@ -182,7 +182,7 @@ fn a_few_devices_that_vanish_do_not_hold_a_good_release() {
 #[test]
 fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
     const IS_BRICKED: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
-    let mut fleet = Fleet::learning(60);
+    let mut fleet = Fleet::new(60);
     assert!(fleet.play(3, |_| IS_BRICKED).status().contains("10 missing"), "{}", fleet.status());
     let Runner { state, fleet_state, now, .. } = &fleet.runner;
     let counts = &count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap().counts[0];
@@ -193,7 +193,7 @@ fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
 fn the_status_of_a_failed_gate_names_a_slice_only_if_that_has_the_failures() {
     const ROLLS_BACK: Script = &[(0, Act::Report(RolledBackLocally))];
     for (others, is_named) in [(SUCCEEDS, true), (ROLLS_BACK, false)] {
-        let mut fleet = Fleet { rare: 20, rare_script: ROLLS_BACK, ..Fleet::learning(200) };
+        let mut fleet = Fleet { rare: 60, rare_script: ROLLS_BACK, ..Fleet::new(200) };
         let message = fleet.play(12, |_| others).runner.with_status("r1", |status| status.to_string());
         assert!(message.starts_with("Stopped automatically"), "{message}");
         assert_eq!(
@@ -206,7 +206,7 @@ fn the_status_of_a_failed_gate_names_a_slice_only_if_that_has_the_failures() {
 
 #[test]
 fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
-    let mut fleet = Fleet { rare: 20, ..Fleet::learning(2_000) };
+    let mut fleet = Fleet { rare: 20, ..Fleet::new(2_000) };
     assert!((0..20).any(|_| fleet.play(1, |_| SUCCEEDS).status().contains("model corgi: 10 missing") || fleet.held().is_some()));
     assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
     assert!(fleet.status().contains("model corgi: devices have stopped checking"), "{}", fleet.status());
@@ -218,9 +218,9 @@ fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
 fn a_first_release_stays_at_a_hundred_devices_once_its_own_installations_are_slow() {
     const IS_SLOW: Script = &[(0, Act::Report(Downloading)), (4 * HOUR, Act::Report(Succeeded))];
     const HANGS: Script = &[(0, Act::Report(Downloading))];
-    let mut fleet = Fleet::learning(300);
+    let mut fleet = Fleet::new(300);
     assert_eq!(fleet.play(20, |turn| if turn % 5 == 4 { HANGS } else { IS_SLOW }).offered.len(), 100);
-    assert_eq!(Fleet::learning(300).play(24, |_| IS_SLOW).offered.len(), 300);
+    assert_eq!(Fleet::new(300).play(24, |_| IS_SLOW).offered.len(), 300);
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn devices_that_wait_for_their_own_window_hold_a_rollout_only_after_a_day() {
         let mut fleet = Fleet { runner: Runner::new(), ..Fleet::new(100) }.introduced();
         fleet.runner.reported(0..usize::from(has_history), "r0", Installing).at(2 * STEP);
         fleet.runner.reported(0..usize::from(has_history), "r0", Succeeded);
-        fleet.runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+        fleet.runner.apply(vec![Spec::Policy(crate::sequential::built_in())]).act("r1", PUBLISH);
         Fleet { secs: 2 * STEP, ..fleet }
     };
     let was_held = |fleet: &Fleet| fleet.runner.audited.iter().any(|action| action.contains("held"));
@@ -243,7 +243,7 @@ fn devices_that_wait_for_their_own_window_hold_a_rollout_only_after_a_day() {
 
 #[test]
 fn one_absent_device_is_no_outage() {
-    let mut fleet = Fleet { is_cut: |device, secs| device < 2 && secs > HOUR, ..Fleet::learning(90) };
+    let mut fleet = Fleet { is_cut: |device, secs| device < 2 && secs > HOUR, ..Fleet::new(90) };
     let held = fleet.play(8, |_| IS_CUT_OFF).runner.explain("r1").held.unwrap();
     assert!(held.message.contains("since they began to update"), "{}", held.message);
 }
@@ -260,19 +260,11 @@ fn the_rollout_continues_when_missing_devices_return() {
 fn slow_silent_installations_hold_a_first_release_only_until_its_canaries_have_succeeded() {
     const IS_SLOW: Script =
         &[(0, Act::Report(Installing)), (0, Act::GoOffline), (3 * HOUR, Act::GoOnline), (3 * HOUR, Act::Report(Succeeded))];
-    let mut fleet = Fleet::learning(90);
+    let mut fleet = Fleet::new(90);
     assert!(fleet.play(2, |_| IS_SLOW).held().is_some());
     fleet.play(2, |_| IS_SLOW);
     (0..20).for_each(|hour| assert_eq!(fleet.play(1, |_| IS_SLOW).held(), None, "{hour}: {}", fleet.status()));
     fleet.runner.expect("r1", COMPLETED);
-}
-
-#[test]
-fn proof_costs_one_logged_check_for_each_device() {
-    let mut fleet = Fleet::new(60);
-    fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-    assert_eq!(fleet.logged_checks, 3 * 60, "the first check, the offer and the proof");
-    assert!(!fleet.status().contains("weaker evidence"));
 }
 
 #[test]
@@ -301,12 +293,13 @@ fn a_device_that_checks_while_it_waits_to_restart_is_not_silent() {
 }
 
 #[test]
-fn a_device_that_stops_checking_or_keeps_its_version_after_a_restart_is_silent() {
+fn a_device_that_stops_checking_fails_and_one_that_keeps_its_version_after_a_restart_holds() {
     const DIES_WHILE_WAITING: Script = &[(0, Act::Report(Installing)), (2 * HOUR, Act::GoOffline)];
     const FALLS_BACK: Script = &[(0, Act::Report(Rebooting))];
-    for script in [DIES_WHILE_WAITING, FALLS_BACK] {
-        Fleet::new(20).play(5, |_| script).runner.expect("r1", "Paused canary - GATE_FAILED");
-    }
+    Fleet::new(20).play(10, |_| DIES_WHILE_WAITING).runner.expect("r1", "Paused canary - GATE_FAILED");
+    let mut fleet = Fleet::new(20);
+    assert_eq!(fleet.play(10, |_| FALLS_BACK).held(), Some(HeldCause::NoReports), "{}", fleet.status());
+    assert_eq!(fleet.offered.len(), 3);
 }
 
 #[test]
@@ -329,7 +322,7 @@ fn a_rollout_that_awaits_punctual_devices_is_not_held() {
 #[test]
 fn deadlines_follow_the_measured_interval_while_the_rollout_stands_still() {
     const DOWNLOADS_SLOWLY: Script = &[(0, Act::Report(Downloading)), (5 * HOUR, Act::Report(Succeeded))];
-    let told = Fleet { interval: STEP, is_regular: |_, secs| secs >= 4 * HOUR, ..Fleet::learning(300) }.polling();
+    let told = Fleet { interval: STEP, is_regular: |_, secs| secs >= 4 * HOUR, ..Fleet::new(300) }.polling();
     let mut fleet = Fleet { interval: 2 * HOUR, ..told };
     assert!(fleet.play(3, |_| DOWNLOADS_SLOWLY).held().is_some(), "{}", fleet.status());
     assert_eq!(fleet.play(2, |_| DOWNLOADS_SLOWLY).held(), None, "{}", fleet.status());
@@ -341,7 +334,7 @@ fn devices_that_hang_hold_a_rollout_whose_other_installations_are_prompt() {
     const HANGS_INSTALLING: Script = &[(0, Act::Report(Installing))];
     const IS_PROMPT: Script = &[(0, Act::Report(Downloading)), (STEP, Act::Report(Succeeded))];
     for (size, hangs) in [(5, HANGS_INSTALLING), (300, HANGS_INSTALLING), (300, HANGS_DOWNLOADING)] {
-        let mut fleet = Fleet::continuous(size);
+        let mut fleet = Fleet::new(size);
         fleet.play(48, |turn| if turn % 5 == 4 { hangs } else { IS_PROMPT });
         assert!(fleet.offered.len() <= 150 && fleet.held() == Some(HeldCause::NoReports), "{}", fleet.status());
         assert!(
@@ -380,7 +373,7 @@ fn first_failures_are_weighed_against_the_devices_that_waited_for_the_same_windo
             19..40 => IS_SLOWER,
             _ => SUCCEEDS,
         };
-        Fleet::learning(100).play(24, script).runner.expect("r1", state);
+        Fleet::new(100).play(24, script).runner.expect("r1", state);
     }
 }
 
@@ -389,9 +382,9 @@ fn silence_in_an_outage_holds_the_rollout_and_otherwise_pauses_it() {
     const IS_INTERRUPTED: Script =
         &[(0, Act::Report(Rebooting)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline), (9 * HOUR, Act::Report(Succeeded))];
     let script = |turn| if turn < 5 { IS_INTERRUPTED } else { SUCCEEDS };
-    Fleet::learning(100).play(8, script).runner.expect("r1", "Paused canary - GATE_FAILED");
+    Fleet::new(100).play(8, script).runner.expect("r1", "Paused canary - GATE_FAILED");
 
-    let mut fleet = Fleet { is_cut: |device, secs| device % 2 == 0 && (HOUR..10 * HOUR).contains(&secs), ..Fleet::learning(100) };
+    let mut fleet = Fleet { is_cut: |device, secs| device % 2 == 0 && (HOUR..10 * HOUR).contains(&secs), ..Fleet::new(100) };
     assert_eq!(fleet.play(8, script).held(), Some(HeldCause::NoReports));
     assert!(fleet.status().contains("possible outage"), "{}", fleet.status());
     fleet.play(20, script).runner.expect("r1", COMPLETED);
@@ -418,7 +411,7 @@ fn a_check_that_is_logged_behind_the_success_proves_nothing() {
 
 #[test]
 fn a_withdrawn_release_is_not_excused_by_checks_that_are_no_longer_logged() {
-    let mut fleet = Fleet::learning(100);
+    let mut fleet = Fleet::new(100);
     fleet.play(8, |_| &[(0, Act::Report(Rebooting)), (0, Act::GoOffline)]).runner.expect("r1", "Paused canary - GATE_FAILED");
     let withdraw =
         tidegate_model::Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: false };
@@ -429,7 +422,7 @@ fn a_withdrawn_release_is_not_excused_by_checks_that_are_no_longer_logged() {
 
 #[test]
 fn a_release_that_cuts_off_three_in_a_hundred_is_held() {
-    let mut fleet = Fleet::learning(2_000);
+    let mut fleet = Fleet::new(2_000);
     fleet.play(20, |turn| if turn % 33 == 32 { IS_CUT_OFF } else { SUCCEEDS });
     assert!(fleet.offered.len() <= 1_300 && fleet.held().is_some(), "{}: {}", fleet.offered.len(), fleet.status());
 }
@@ -437,7 +430,7 @@ fn a_release_that_cuts_off_three_in_a_hundred_is_held() {
 #[test]
 fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return() {
     const DIES_LATER: Script = &[(0, Act::Report(Succeeded)), (2 * HOUR, Act::GoOffline), (12 * HOUR, Act::GoOnline)];
-    let mut fleet = Fleet::learning(2_000);
+    let mut fleet = Fleet::new(2_000);
     assert_eq!(fleet.play(10, |_| DIES_LATER).held(), Some(HeldCause::NoReports), "{}", fleet.status());
     assert!(fleet.offered.len() <= 130, "{}", fleet.offered.len());
     let message = fleet.runner.release("r1").rollout.held().unwrap().message;
@@ -455,7 +448,7 @@ fn a_later_outage_of_the_control_group_does_not_end_a_hold_for_lost_proven_devic
     const DIES_LATER: Script = &[(0, Act::Report(Succeeded)), (2 * HOUR, Act::GoOffline), (24 * HOUR, Act::GoOnline)];
     let is_cut = |device, secs| device % 50 > 0 && (10 * HOUR..16 * HOUR).contains(&secs);
     for (rare, others) in [(0, DIES_LATER), (500, SUCCEEDS)] {
-        let mut fleet = Fleet { is_cut, rare, rare_script: DIES_LATER, ..Fleet::learning(1_000) };
+        let mut fleet = Fleet { is_cut, rare, rare_script: DIES_LATER, ..Fleet::new(1_000) };
         assert_eq!(fleet.play(10, |_| others).held(), Some(HeldCause::NoReports), "{}", fleet.status());
         let offered = fleet.offered.len();
         assert_eq!((fleet.play(10, |_| others).offered.len(), fleet.held()), (offered, Some(HeldCause::NoReports)));
@@ -470,7 +463,7 @@ fn devices_that_are_switched_off_do_not_hide_those_that_a_release_cuts_off() {
     let cuts: [fn(usize, u64) -> bool; 2] =
         [|device, secs| device % 4 == 0 && secs > 0, |device, secs| device % 12 == 0 && secs >= HOUR];
     for is_cut in cuts {
-        let mut fleet = Fleet { is_cut, ..Fleet::learning(1_000) };
+        let mut fleet = Fleet { is_cut, ..Fleet::new(1_000) };
         assert_eq!(fleet.play(16, |_| DIES_LATER).held(), Some(HeldCause::NoReports), "{}", fleet.status());
         assert!(fleet.offered.len() <= 200, "{}: {}", fleet.offered.len(), fleet.status());
     }
@@ -478,7 +471,7 @@ fn devices_that_are_switched_off_do_not_hide_those_that_a_release_cuts_off() {
 
 #[test]
 fn an_outage_that_hits_proven_devices_and_others_alike_holds_nothing() {
-    let mut fleet = Fleet { is_cut: |device, secs| device % 4 == 0 && secs >= 2 * HOUR, ..Fleet::learning(2_000) };
+    let mut fleet = Fleet { is_cut: |device, secs| device % 4 == 0 && secs >= 2 * HOUR, ..Fleet::new(2_000) };
     for _ in 0..8 {
         assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None, "{}", fleet.status());
     }
@@ -487,7 +480,7 @@ fn an_outage_that_hits_proven_devices_and_others_alike_holds_nothing() {
 
 #[test]
 fn the_control_group_is_logged_only_during_a_rollout() {
-    let mut fleet = Fleet::learning(60);
+    let mut fleet = Fleet::new(60);
     fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     let logged = fleet.logged_checks;
     assert_eq!(fleet.play(5, |_| SUCCEEDS).logged_checks, logged);
@@ -497,12 +490,12 @@ fn the_control_group_is_logged_only_during_a_rollout() {
 fn a_device_that_checks_after_rebooting_may_wait_for_a_lock() {
     const WAITS: Script = &[(0, Act::Report(Rebooting)), (9 * HOUR, Act::Report(Succeeded))];
     for has_quick_history in [false, true] {
-        let mut fleet = Fleet::learning(20);
+        let mut fleet = Fleet::new(20);
         fleet.runner.reported(0..usize::from(has_quick_history), "r0", Succeeded);
         fleet.play(48, |_| WAITS).runner.expect("r1", COMPLETED);
     }
     // If it has fallen back instead, it earns no slot.
-    let mut fleet = Fleet::learning(300);
+    let mut fleet = Fleet::new(300);
     assert!(fleet.play(48, |_| &[(0, Act::Report(Rebooting))]).held().is_some());
     assert_eq!(fleet.offered.len(), 10);
 }
@@ -511,7 +504,7 @@ fn a_device_that_checks_after_rebooting_may_wait_for_a_lock() {
 fn a_device_that_defers_before_it_has_begun_yields_its_slot() {
     const DECLINES: Script = &[(0, Act::Report(Deferred))];
     const DEFERS_LATER: Script = &[(0, Act::Report(Installing)), (STEP, Act::Report(Deferred))];
-    let mut fleet = Fleet::learning(100);
+    let mut fleet = Fleet::new(100);
     fleet.play(1, |_| DECLINES);
     let first: Vec<usize> = fleet.offered.keys().copied().collect();
     fleet.play(3, |_| DEFERS_LATER);
@@ -557,7 +550,7 @@ fn the_gaps_between_logged_checks_correct_a_node_that_answers_only_some() {
 
 #[test]
 fn a_longer_measured_interval_does_not_end_a_hold() {
-    let mut fleet = Fleet::learning(100);
+    let mut fleet = Fleet::new(100);
     fleet.play(4, |turn| if turn < 2 { SUCCEEDS } else { &[(0, Act::Report(Downloading))] });
     assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
     let Runner { state, fleet_state, now, controller, .. } = &mut fleet.runner;
@@ -626,7 +619,7 @@ fn a_device_that_ignores_its_offer_becomes_regular_and_its_retries_change_no_int
 
 #[test]
 fn a_stacked_release_with_a_cut_off_slice_is_not_held_while_other_devices_will_join() {
-    let learning = |id| Spec::Policy(crate::continuous::continuous(id, |gate| gate.learn = true));
+    let learning = |id| Spec::Policy(crate::continuous::continuous(id, |_| ()));
     let mut fleet = Fleet { runner: Runner::new(), rare: 50, release: "r2", ..Fleet::new(100) };
     fleet.runner.apply(vec![learning("r1"), Spec::Bundle(bundle("b2")), Spec::Release(Box::new(release(2))), learning("r2")]);
     fleet.play(1, |_| SUCCEEDS).runner.act("r1", PUBLISH);
@@ -644,7 +637,7 @@ fn a_stacked_release_with_a_cut_off_slice_is_not_held_while_other_devices_will_j
 
 #[test]
 fn an_offer_that_is_recorded_just_after_its_slot_expired_adds_no_canary() {
-    let mut fleet = Fleet::learning(100);
+    let mut fleet = Fleet::new(100);
     (0..100).for_each(|device| fleet.check(device, false));
     fleet.runner.settle();
     let first = fleet.runner.offered(100, "r1");
@@ -674,4 +667,37 @@ fn the_check_that_got_a_revert_does_not_undo_it_if_its_node_is_slightly_ahead() 
         runner.fleet_state.record_sighting(&sighting, after(HOUR + 6));
         assert_eq!(runner.fleet_state.running_release(&os(), &key("d0")), Some(release_id(runs)), "{later_ms}");
     }
+}
+
+#[test]
+fn a_stage_without_slots_offers_nothing_while_its_updated_devices_are_missing_and_goes_on_when_they_return() {
+    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (6 * HOUR, Act::GoOnline)];
+    let share = crate::sequential::policy(crate::support::percent(90, tidegate_model::Basis::Hash), &crate::sequential::gate());
+    for (policy, is_advanced) in [(crate::sequential::built_in(), true), (share, false)] {
+        let mut fleet = Fleet::with(policy, 60).introduced();
+        if is_advanced {
+            fleet.runner.act_because("r1", crate::support::ADVANCE, "urgent");
+        }
+        fleet.is_cut = |device, secs| device >= 20 && secs < 4 * HOUR;
+        let updated = fleet.play(3, |_| RETURNS).offered.len();
+        assert!(updated > 10 && fleet.runner.release("r1").rollout.is_closed(), "{}", fleet.status());
+        let roster = fleet.play(2, |_| SUCCEEDS).runner.release("r1").rollout.admitted.clone();
+        assert!(
+            fleet.offered.range(20..).all(|(device, _)| roster.contains(format!("d{device}").as_str())),
+            "{}",
+            fleet.status()
+        );
+        assert_eq!(fleet.held(), Some(HeldCause::NoReports));
+        fleet.play(8, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        assert_eq!(fleet.offered.len(), 60);
+    }
+}
+
+#[test]
+fn the_second_stage_waits_for_no_bake_of_its_own() {
+    let mut fleet = Fleet::new(30).introduced();
+    while fleet.runner.release("r1").rollout.stage_index == 0 {
+        assert!(fleet.play_steps(1, |_| SUCCEEDS).secs < 24 * HOUR, "{}", fleet.status());
+    }
+    fleet.runner.expect("r1", COMPLETED);
 }

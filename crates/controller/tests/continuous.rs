@@ -10,15 +10,18 @@ use tidegate_machine::limits::OVERTAKEN_MAX;
 use tidegate_machine::rollback::{self, Target};
 use tidegate_model::{Command, Gate, HeldCause, Policy, ReleaseSpec, Rollback, RolloutState, Spec, Verb};
 
-use crate::adaptive::{built_in, play, with_fleet};
+use crate::sequential::{built_in, play, with_fleet};
 use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, bundle, key, of_env, os, release, release_id};
 
-pub fn continuous(release: &str, edit: impl Fn(&mut Gate)) -> Policy {
+pub fn continuous(release: &str, edit: impl FnMut(&mut Gate)) -> Policy {
     let mut policy = Policy { release: release_id(release), ..built_in() };
-    for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
-        gate.continuous = true;
-        edit(gate);
-    }
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(edit);
+    policy
+}
+
+fn without_last_gate() -> Policy {
+    let mut policy = built_in();
+    policy.stages[1] = tidegate_model::Stage::everybody();
     policy
 }
 
@@ -50,10 +53,7 @@ fn install(runner: &mut Runner, id: &str, done: &mut BTreeSet<usize>, kind: Even
 }
 
 #[test]
-fn late_failures_pause_a_completed_release_only_if_its_gate_is_continuous() {
-    let mut runner = completed(built_in(), 60);
-    runner.reported(0..30, "r1", RolledBackLocally).expect("r1", "Completed all -");
-
+fn late_failures_pause_a_completed_release() {
     let mut runner = completed(continuous("r1", |_| {}), 60);
     runner.reported(0..1, "r1", RolledBackLocally).expect("r1", "Completed all -");
     assert_eq!(runner.decision("new", &[]), "OFFER_LATEST r1");
@@ -101,7 +101,7 @@ fn late_failures_roll_back_automatically_but_silence_only_pauses() {
 
     let mut runner = completed(automatic, 60);
     runner.sees(60..80, &[]).reported(60..80, "r1", Rebooting);
-    wait(&mut runner, 2 * HOUR).expect("r1", "Paused all - MORE_SILENT");
+    wait(&mut runner, 7 * HOUR).expect("r1", "Paused all - MORE_SILENT");
 }
 
 #[test]
@@ -187,7 +187,14 @@ fn it_is_superseded_when_the_newer_release_completes_or_an_operator_says_so() {
 fn only_a_healthy_rollout_with_continuous_gates_is_overtaken() {
     let mut paused = with_fleet(continuous("r1", |_| {}), 100);
     paused.act("r1", Verb::Pause);
-    for mut runner in [paused, with_fleet(built_in(), 100)] {
+    let by_domain = tidegate_model::Stage {
+        domains: crate::support::domains(&["a", "b"], 1),
+        exposure: tidegate_model::Exposure::All,
+        ..built_in().stages.remove(0)
+    };
+    for mut runner in
+        [paused, with_fleet(without_last_gate(), 100), with_fleet(Policy { stages: vec![by_domain], ..built_in() }, 100)]
+    {
         assert_eq!(deploy(&mut runner, 2, PUBLISH), Err(Code::LatestConstrained));
     }
 }
@@ -259,7 +266,7 @@ fn devices_that_fall_back_from_a_later_release_and_then_crash_do_not_stop_this_o
 #[test]
 fn devices_that_crash_after_going_back_halt_the_rollback_whatever_gate_the_target_has() {
     for is_continuous in [true, false] {
-        let mut runner = completed(continuous("r1", |gate| gate.continuous = is_continuous), 40);
+        let mut runner = completed(if is_continuous { built_in() } else { without_last_gate() }, 40);
         runner.act("r2", PUBLISH).reported(0..40, "r2", Succeeded);
         let (release, to) = (release_id("r2"), release_id("r1"));
         let rollback = Rollback { release, to, others: vec![], acknowledge: false, reason: None };
@@ -281,8 +288,8 @@ fn a_rollback_whose_target_has_failed_late_points_further_back() {
 }
 
 #[test]
-fn late_failures_of_a_release_without_a_continuous_gate_only_alert() {
-    let mut runner = completed(continuous("r1", |gate| gate.continuous = false), 40);
+fn late_failures_of_a_release_whose_last_stage_has_no_gate_only_alert() {
+    let mut runner = completed(without_last_gate(), 40);
     let command = |runner: &Runner| {
         let statuses = Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state);
         let status = statuses.of(runner.release("r1"), None);
@@ -399,7 +406,7 @@ fn devices_that_go_on_to_a_newer_release_stay_in_their_slices() {
     let mut runner = Runner::new();
     let region = |device: usize| [("region", ["north", "south"][device / 150])];
     runner.sees(0..150, &region(0)).sees(150..300, &region(150));
-    runner.apply(vec![Spec::Policy(continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    runner.apply(vec![Spec::Policy(continuous("r1", |_| ()))]).act("r1", PUBLISH);
     let mut done = BTreeSet::new();
     for _ in 0..3 {
         for device in runner.offered(300, "r1").into_iter().filter(|device| done.insert(*device)) {

@@ -4,7 +4,7 @@ use tidegate_fleet::EventKind::{Crashed, Succeeded};
 use tidegate_fleet::Sighting;
 use tidegate_model::{RolloutState, Salt};
 
-use crate::adaptive::built_in;
+use crate::sequential::built_in;
 use crate::support::{HOUR, PUBLISH, Runner, START, key, os, release_id};
 
 /// Steps in a day, which is the longest time after which crashes recur.
@@ -44,10 +44,7 @@ impl Fleet {
     }
 
     fn deploy(&mut self) -> &mut Self {
-        let mut policy = built_in();
-        for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
-            (gate.learn, gate.continuous) = (true, true);
-        }
+        let policy = built_in();
         self.runner.apply(vec![tidegate_model::Spec::Policy(policy)]).act("r1", PUBLISH);
         self
     }
@@ -210,10 +207,11 @@ fn an_outage_of_one_region_stops_nothing_at_any_point_of_a_rollout() {
 }
 
 #[test]
-fn a_release_that_crashes_one_region_is_stopped() {
+fn a_release_that_crashes_one_region_is_stopped_there() {
     let mut fleet = Fleet::new(200);
     let state = fleet.deploy().play(DAY, |device, step, age| device.is_multiple_of(REGIONS) && every(5)(device, step, age));
-    assert_eq!((state, fleet.has_completed), (RolloutState::Paused, false));
+    assert_eq!((state, fleet.runner.stopped_slices("r1").len()), (RolloutState::Completed, 1));
+    assert!((0..200).all(|device: usize| device.is_multiple_of(REGIONS) || fleet.updated_at[device].is_some()));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use tidegate_fleet::EventKind::Succeeded;
 use tidegate_fleet::{CheckTiming, Sighting};
 use tidegate_model::{MetricLimit, RolloutState, Span, Spec, metrics};
 
-use crate::adaptive::{built_in, with_fleet};
+use crate::sequential::{built_in, with_fleet};
 use crate::support::{HOUR, PUBLISH, Runner, key, os, release_id};
 
 const DEVICES: usize = 200;
@@ -25,11 +25,7 @@ struct Ending {
 fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> f64) -> Ending {
     let (mut runner, mut policy, mut updated, mut samples) = (Runner::new(), built_in(), BTreeMap::new(), [0; DEVICES]);
     let limits = MetricLimit::parse_all(&Vec::from_iter(limits.iter().map(ToString::to_string))).unwrap();
-    policy
-        .stages
-        .iter_mut()
-        .flat_map(|stage| &mut stage.gate)
-        .for_each(|gate| (gate.learn, gate.metrics) = (true, limits.clone()));
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.metrics = limits.clone());
     runner.apply(vec![Spec::Policy(policy)]).act("r1", PUBLISH);
     for half in 0..80 {
         let offered = runner.at(half * HOUR / 2).offered(DEVICES, "r1");
@@ -135,8 +131,7 @@ fn a_lasting_change_fails_the_gate_although_the_sample_is_too_small_to_be_sure()
 #[test]
 fn the_check_that_got_the_offer_is_the_baseline_also_if_the_success_is_logged_before_it() {
     for (first, finding) in [(Some("10"), "10 before the update; beyond its limit"), (None, "no earlier value")] {
-        let mut policy = built_in();
-        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+        let policy = built_in();
         let mut runner = with_fleet(policy, 5);
         let canary = runner.offered(5, "r1").pop_first().unwrap();
         let check = |runner: &mut Runner, runs: Option<&str>, value: Option<&str>| {

@@ -37,7 +37,7 @@ fn gates() -> impl Strategy<Value = Option<Gate>> {
     let judged = (judged, any::<bool>(), proptest::bool::weighted(0.1));
     let gate = (0..5_000u64, 0..4u32, limits, 0..2u32, any::<[bool; 2]>(), judged);
     #[allow(clippy::needless_update, reason = "gates gain fields")]
-    let gate = gate.prop_map(|(bake, min_sample, (cap, failures, success), approvals, flags, (judged, adaptive, manual))| Gate {
+    let gate = gate.prop_map(|(bake, min_sample, (cap, failures, success), approvals, flags, (judged, has_test, manual))| Gate {
         bake: Span::from_secs(bake + 1),
         min_sample,
         max_failures: cap,
@@ -46,11 +46,9 @@ fn gates() -> impl Strategy<Value = Option<Gate>> {
         approvals,
         allow_empty: flags[0],
         fail_on_new_problem: flags[1],
-        sequential_test: judged.0.or(adaptive.then(|| SequentialTest { tolerate: share(1), stop: share(10) })),
-        deadline: judged.1.or(adaptive.then_some(Span::from_secs(bake + 1))),
-        adaptive,
+        sequential_test: judged.0.or(has_test.then(|| SequentialTest { tolerate: share(1), stop: share(10) })),
+        deadline: judged.1.or(has_test.then_some(Span::from_secs(bake + 1))),
         manual,
-        isolate: if judged.2[0] { vec!["fd".to_owned()] } else { Vec::new() },
         site: judged.2[1].then(|| "fd".to_owned()),
         ..Gate::default()
     });
@@ -73,10 +71,9 @@ fn stages() -> impl Strategy<Value = Vec<Stage>> {
     });
     let one = (exposure, proptest::option::weighted(0.3, cells), gates());
     proptest::collection::vec(one, 1..4).prop_map(|parts| {
-        let stage_of = |(i, (exposure, domains, gate)): (usize, (Exposure, Option<Domains>, Option<Gate>))| {
-            let stage = stage(&format!("s{i}"), exposure, gate);
-            let is_roster = stage.reassigns_slots() && !stage.tops_up_share();
-            Stage { domains: domains.filter(|_| !is_roster), ..stage }
+        let stage_of = |(i, (exposure, domains, gate)): (usize, (Exposure, Option<Domains>, Option<Gate>))| Stage {
+            domains,
+            ..stage(&format!("s{i}"), exposure, gate)
         };
         parts.into_iter().enumerate().map(stage_of).collect()
     })
@@ -185,7 +182,8 @@ proptest! {
             }
             let is_open = |value: &str| runner.state.catalog().releases().values().any(|stored| {
                 let rollout = &stored.body.rollout;
-                let is_live = matches!(rollout.state, tidegate_model::RolloutState::Active | tidegate_model::RolloutState::Paused);
+                let is_live = matches!(rollout.state, tidegate_model::RolloutState::Active | tidegate_model::RolloutState::Paused)
+                    && !rollout.was_completed;
                 is_live && rollout.cells.get(value).is_some_and(tidegate_model::Cell::holds_token)
             });
             prop_assert!(!(is_open("fd0") && is_open("fd1")));

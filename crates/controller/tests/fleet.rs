@@ -8,7 +8,7 @@ use tidegate_fleet::{CheckTiming, Sighting};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{HeldCause, Policy, Product, Span, Spec};
 
-use crate::adaptive::built_in;
+use crate::sequential::built_in;
 use crate::support::{HOUR, Runner, after, key, os, release_id};
 
 pub const STEP: u64 = HOUR / 6;
@@ -49,17 +49,6 @@ pub struct Fleet {
 impl Fleet {
     pub fn new(size: usize) -> Self {
         Self::with(built_in(), size)
-    }
-
-    pub fn learning(size: usize) -> Self {
-        let mut policy = built_in();
-        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
-        Self::with(policy, size)
-    }
-
-    /// With the gates that `deploy` creates.
-    pub fn continuous(size: usize) -> Self {
-        Self::with(crate::continuous::continuous("r1", |gate| gate.learn = true), size)
     }
 
     /// All devices check once, and those for which `is_cut` holds then stay away.

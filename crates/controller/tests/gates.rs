@@ -120,7 +120,7 @@ fn g_75_a_new_problem_is_reported_and_an_acknowledged_failure_resumes_at_the_sam
     let mut runner = Runner::with(staged("r1", stages));
     runner.sees(0..40, &[]);
     let before = runner.offered(40, "r1");
-    let mut crash = event("x", "d1", "r1", Failed, runner.now);
+    let mut crash = event("x", &format!("d{}", before.first().unwrap()), "r1", Failed, runner.now);
     crash.code = "SIGSEGV in modem".to_owned();
     assert_eq!(runner.take_in(&crash), IngestResult::Counted);
     runner.settle();

@@ -4,8 +4,8 @@ use tidegate_controller::Outage;
 use tidegate_fleet::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Gate, Span};
 
-use crate::adaptive::{built_in, take, with_fleet};
 use crate::quotas::fill;
+use crate::sequential::{built_in, take, with_fleet};
 use crate::support::{HOUR, Runner, after, canary, release_id};
 
 const RUNNING: &str = "Active canary RUNNING";
@@ -92,8 +92,7 @@ fn a_roster_grows_only_after_refused_reports_could_be_resent() {
 
 #[test]
 fn a_long_outage_does_not_hold_a_rollout_whose_devices_had_to_wait() {
-    let mut policy = built_in();
-    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+    let policy = built_in();
     let mut runner = with_fleet(policy, 100);
     let held = |runner: &mut Runner| runner.release("r1").rollout.held().map(|held| held.cause);
     let resent_at = 9 * HOUR + 35;
@@ -106,7 +105,7 @@ fn an_outage_that_ended_before_the_stage_opened_delays_no_hold() {
     let minutes_until_held = |outage| {
         let mut policy = built_in();
         for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
-            (gate.learn, gate.bake, gate.deadline) = (true, Span::from_secs(60), Some(Span::from_secs(60)));
+            (gate.bake, gate.deadline) = (Span::from_secs(60), Some(Span::from_secs(60)));
         }
         if let tidegate_model::Exposure::Proven(proven) = &mut policy.stages[0].exposure {
             proven.soak = Span::from_secs(60);

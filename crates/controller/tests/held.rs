@@ -3,7 +3,7 @@
 use tidegate_fleet::EventKind::{Failed, Rebooting, Succeeded};
 use tidegate_model::{Exposure, Gate, HeldCause, HoldKind, HoldScope, HoldSpec, Proven, Span, Spec, Verb, Window};
 
-use crate::adaptive::{built_in, take, with_fleet};
+use crate::sequential::{built_in, take, with_fleet};
 use crate::support::{HOUR, PUBLISH, Runner, canary, hold, stage, staged};
 use crate::waitlist::of_devices;
 
@@ -86,7 +86,7 @@ fn the_estimated_finish_includes_the_wait_for_a_closed_window() {
     let finish = |hour: u64| {
         let window = Some(Window { cron: format!("0 {hour} * * *"), duration: Span::from_secs(HOUR), timezone: None });
         let night = HoldSpec { window, ..hold("night", HoldKind::Window, HoldScope::Product) };
-        let policy = crate::continuous::continuous("r1", |gate| gate.learn = true);
+        let policy = crate::sequential::built_in();
         let mut runner = Runner::new();
         runner.sees(0..600, &[]).apply(vec![Spec::Hold(night), Spec::Policy(policy)]).act("r1", PUBLISH).at(60);
         runner.with_status("r1", |status| status.estimated_finish.unwrap_or_else(|| panic!("{status}")))

@@ -53,7 +53,7 @@ fn a_deadline_has_not_passed_once_the_clock_is_corrected() {
 fn scattered_changes_in_a_large_fleet_are_all_counted() {
     const DEVICES: u32 = 5_000;
     let salt = Salt([3; 16]);
-    let gate = Gate { max_failure_share: None, isolate: vec!["model".to_owned()], ..gate() };
+    let gate = Gate { max_failure_share: None, ..gate() };
     let mut runner = Runner::with(staged("r1", vec![stage("some", Exposure::Count(3_000), Some(gate))]));
     for round in 0..25_u32 {
         let draw = |what: &str, below| salt.position(&format!("{round}/{what}")).group(below) as usize;

@@ -1,9 +1,9 @@
-//! Gate analysis: sequential tests, silent devices, isolated and per-site failures, late failures, and `proven` exposure.
+//! Gate analysis: sequential tests, silent devices, per-site failures, late failures, and `proven` exposure.
 
-use tidegate_controller::Verdict;
+use tidegate_controller::{Reading, Verdict};
 use tidegate_fleet::EventKind;
 use tidegate_fleet::EventKind::{Installing, RolledBackLocally, Succeeded};
-use tidegate_model::{Exposure, Gate, HoldKind, Proven, Selector, SequentialTest, Span, Stage, StageState, Verb};
+use tidegate_model::{Exposure, FailedTest, Gate, GateTest, Proven, Selector, SequentialTest, Span, Stage, StageState, Verb};
 
 use crate::support::{HOUR, Runner, canary, domains, share, stage, staged};
 
@@ -13,23 +13,38 @@ fn tested() -> Gate {
     Gate { sequential_test: Some(SequentialTest { tolerate: share(1), stop: share(5) }), ..Gate::default() }
 }
 
-#[test]
-fn a_release_that_breaks_every_device_is_stopped_after_five() {
-    let mut runner = Runner::with(canary("r1", tested()));
-    runner.sees(0..200, &[]).reported(0..4, "r1", FAILED).expect("r1", "Active canary INCONCLUSIVE");
-    let waits = runner.explain("r1").waits.join("; ");
-    assert!(waits.contains("4 of 4 devices failed: one more failure stops it, 229 more healthy devices pass it"), "{waits}");
-    runner.reported(4..5, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
+fn finding(runner: &Runner, test: GateTest) -> String {
+    let findings = runner.explain("r1").findings;
+    let Reading { counted, limit, verdict } = findings.iter().find(|(_, it)| it.test == test).unwrap().1.reading;
+    let (counted, devices) = counted.unwrap();
+    format!("{counted} of {devices}, {limit}: {}", verdict.as_str())
 }
 
 #[test]
-fn a_healthy_release_passes_after_seventy_three_devices_and_its_bake() {
-    let gate = Gate { bake: Span::from_secs(HOUR), ..tested() };
+fn a_release_that_breaks_every_device_is_stopped_after_five() {
+    let mut runner = Runner::with(canary("r1", tested()));
+    runner
+        .sees(0..200, &[])
+        .offers(0..4, &[], Some("r1"))
+        .reported(0..4, "r1", RolledBackLocally)
+        .expect("r1", "Active canary RUNNING");
+    assert_eq!(finding(&runner, GateTest::Failures), "4 of 4, 1% tolerated, 5% unacceptable: WAIT");
+    runner.reported(4..5, "r1", RolledBackLocally).expect("r1", "Paused canary - GATE_FAILED");
+    assert_eq!(finding(&runner, GateTest::Failures), "5 of 5, 1% tolerated, 5% unacceptable: STOP");
+    let stored = runner.release("r1").rollout.evidence.failed_test.clone();
+    assert_eq!(stored, Some(FailedTest { test: GateTest::Failures, slice: None }));
+    // The cause outlasts the reports.
+    let waits = runner.at(60).reported(0..5, "r1", Succeeded).explain("r1").waits.join("; ");
+    assert!(waits.contains("failure rate significantly above tolerate_percent"), "{waits}");
+}
+
+#[test]
+fn a_healthy_release_passes_once_seventy_three_devices_are_proven() {
+    let gate = Gate { bake: Span::from_secs(HOUR), deadline: Some(Span::from_secs(9 * HOUR)), ..tested() };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..200, &[]).reported(0..72, "r1", Succeeded).at(HOUR).expect("r1", "Active canary INCONCLUSIVE");
-    let waits = runner.explain("r1").waits.join("; ");
-    assert!(waits.contains("one more healthy device passes it; failure rate below 4.1% (95% confidence)"), "{waits}");
-    runner.reported(72..73, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    runner.offers(0..100, &[], Some("r1")).reported(0..72, "r1", Succeeded).at(HOUR).expect("r1", "Active canary BAKING");
+    assert_eq!(finding(&runner, GateTest::Proof), "72 of 100, at least 73: WAIT");
+    runner.reported(72..73, "r1", Succeeded).at(2 * HOUR).expect("r1", "Active all RUNNING");
 }
 
 #[test]
@@ -46,29 +61,6 @@ fn devices_that_fall_silent_count_as_failed_at_their_deadline() {
 }
 
 #[test]
-fn a_model_that_fails_alone_is_held_and_the_others_go_on() {
-    let gate = Gate { isolate: vec!["model".to_owned()], ..tested() };
-    let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..80, &[("model", "akita")]).sees(80..100, &[("model", "husky")]);
-    runner.reported(0..10, "r1", Succeeded).reported(80..86, "r1", FAILED).expect("r1", "Active canary INCONCLUSIVE");
-    let hold = runner.state.catalog().holds().values().next().expect("husky is held").body.clone();
-    assert_eq!((hold.kind, hold.release.as_ref().map(ToString::to_string)), (HoldKind::Safeguard, Some("r1".to_owned())));
-    assert!(hold.reason.starts_with("6 of 6 devices with model husky failed"), "{}", hold.reason);
-    assert!(runner.explain("r1").waits.iter().any(|line| line.contains("model husky are held")));
-    // Further failures of the isolated model are ignored; those of other models count.
-    runner.reported(86..100, "r1", FAILED).reported(10..73, "r1", Succeeded).expect("r1", "Active all RUNNING");
-}
-
-#[test]
-fn a_model_that_most_devices_have_is_not_held() {
-    let gate = Gate { isolate: vec!["model".to_owned()], ..tested() };
-    let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..60, &[("model", "akita")]).sees(60..100, &[("model", "husky")]);
-    runner.reported(0..10, "r1", Succeeded).reported(60..66, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
-    assert!(runner.state.catalog().holds().is_empty());
-}
-
-#[test]
 fn a_power_cut_at_one_site_counts_as_three_failures() {
     let gate = Gate { site: Some("region".to_owned()), max_failures: Some(4), min_sample: 20, ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
@@ -81,7 +73,7 @@ fn a_power_cut_at_one_site_counts_as_three_failures() {
 #[test]
 fn late_failures_of_the_first_stage_stop_the_last_one() {
     let mut runner = Runner::with(canary("r1", tested()));
-    runner.sees(0..400, &[]).reported(0..80, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    runner.sees(0..80, &[]).reported(0..80, "r1", Succeeded).expect("r1", "Active all RUNNING");
     // Far more healthy devices in the last stage hide nothing.
     runner
         .reported(100..400, "r1", Succeeded)
@@ -156,14 +148,15 @@ fn a_new_release_needs_its_own_evidence() {
 
 #[test]
 fn devices_that_crash_more_than_their_neighbours_stop_the_release() {
-    let gate = Gate { bake: Span::from_secs(86_400), ..tested() };
+    let gate = Gate { bake: Span::from_secs(HOUR), approvals: 1, ..tested() };
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, Some(gate))]));
     runner.sees(0..100, &[("model", "a")]).reported(0..20, "r1", Succeeded).reported(20..100, "r0", EventKind::Running);
     // An outage that hits both sides cancels out.
+    runner.at(24 * HOUR);
     for device in 0..100 {
         runner.notes(device, if device < 20 { "r1" } else { "r0" }, EventKind::Crashed, "");
     }
-    runner.at(72 * HOUR).expect("r1", "Active all INCONCLUSIVE");
+    runner.at(96 * HOUR).expect("r1", "Active all AWAITING_APPROVAL");
     runner.reported(0..20, "r1", EventKind::Restarted);
     runner.expect("r1", "Paused all - MORE_CRASHES");
 }
@@ -175,7 +168,7 @@ fn crashes_stop_a_stage_that_goes_domain_by_domain() {
     let mut runner = Runner::with(staged("r1", vec![stage]));
     runner.sees(0..100, &[("fd", "fd0")]).reported(0..20, "r1", Succeeded).reported(20..100, "r0", EventKind::Running);
     runner.expect("r1", "Active all BAKING");
-    runner.reported(0..20, "r1", EventKind::Crashed).expect("r1", "Paused all - MORE_CRASHES");
+    runner.reported(0..20, "r1", EventKind::Crashed).expect("r1", "Paused all - GATE_FAILED");
 }
 
 /// 100 devices, of which 20 were offered the release; `received` keep checking.
@@ -192,8 +185,8 @@ fn silenced(received: std::ops::Range<usize>, selector: Selector) -> String {
 #[test]
 fn devices_that_fall_silent_more_than_their_neighbours_stop_the_release() {
     assert_eq!(silenced(20..100, Selector::default()), "Paused all - MORE_SILENT");
-    assert_eq!(silenced(0..100, Selector::default()), "Active all BAKING");
-    assert_eq!(silenced(0..0, Selector::default()), "Active all BAKING", "an outage silences both sides");
+    assert_eq!(silenced(0..100, Selector::default()), "Active all RUNNING");
+    assert_eq!(silenced(0..0, Selector::default()), "Active all RUNNING", "an outage silences both sides");
     let chosen = Selector { attributes: [("model".to_owned(), ["a".to_owned()].into())].into(), ..Selector::default() };
-    assert_eq!(silenced(20..100, chosen), "Active all BAKING", "chosen devices may be switched off together");
+    assert_eq!(silenced(20..100, chosen), "Active all RUNNING", "chosen devices may be switched off together");
 }

@@ -10,8 +10,7 @@ use crate::waitlist::of_devices;
 
 #[test]
 fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
-    let mut fleet =
-        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(100) };
+    let mut fleet = Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::new(100) };
     fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| SUCCEEDS).offered.len(), 70);
     let (runner, id) = (&mut fleet.runner, release_id("r1"));
@@ -34,7 +33,7 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
 fn a_held_waitlist_continues_when_its_devices_return() {
     const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
     let mut fleet =
-        Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) }.introduced();
+        Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::new(200) }.introduced();
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));
     assert_eq!(fleet.play(24, |_| SUCCEEDS).offered.len(), 200);
@@ -43,8 +42,7 @@ fn a_held_waitlist_continues_when_its_devices_return() {
 
 #[test]
 fn devices_that_a_completed_release_has_cut_off_are_silent_after_its_rollback() {
-    let mut fleet =
-        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(100) };
+    let mut fleet = Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::new(100) };
     fleet.play(38, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
     assert_eq!(fleet.succeeded_and_silent(), (60, 10));
@@ -54,7 +52,7 @@ fn devices_that_a_completed_release_has_cut_off_are_silent_after_its_rollback() 
 fn with_unmeasured_waitlist(size: usize, rare: usize) -> Fleet {
     let is_cut = |device, secs| device < 100 && (1..60 * HOUR).contains(&secs);
     let is_regular = |device, secs| device >= 100 || secs >= 63 * HOUR;
-    let mut fleet = Fleet { rare, is_cut, is_regular, ..Fleet::continuous(size) }.polling().introduced();
+    let mut fleet = Fleet { rare, is_cut, is_regular, ..Fleet::new(size) }.polling().introduced();
     assert_eq!(fleet.play(59, |_| SUCCEEDS).runner.shows("r1"), COMPLETED, "{}", fleet.status());
     fleet
 }
@@ -84,7 +82,7 @@ fn devices_that_return_to_a_waitlist_one_at_a_time_are_not_all_proven_by_time() 
         [|device, secs| device >= 60 || secs >= returns_at(device) + HOUR, |device, _| device >= 60];
     for (is_regular, expected) in habits.into_iter().zip([10..=30, 60..=60]) {
         let is_cut = |device, secs| device < 60 && (1..returns_at(device)).contains(&secs);
-        let mut fleet = Fleet { is_cut, is_regular, ..Fleet::continuous(64) }.polling().introduced();
+        let mut fleet = Fleet { is_cut, is_regular, ..Fleet::new(64) }.polling().introduced();
         fleet.play(59, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
         let reached = fleet.play(30, |_| IS_CUT_OFF).offered.range(..60).count();
         assert!(expected.contains(&reached) && fleet.held().is_some() == (reached < 60), "{reached}: {}", fleet.status());
@@ -99,8 +97,7 @@ fn the_first_regular_device_on_a_waitlist_decides_if_few_wait_at_a_time() {
     for (rare, expected) in [(30, 11..=13), (0, 30..=30)] {
         let is_cut = |device, secs| device < 30 && (1..returns_at(device)).contains(&secs);
         let is_regular = |device, secs| device >= 30 || secs >= returns_at(device) + HOUR;
-        let mut fleet =
-            Fleet { is_cut, is_regular, rare, ..Fleet::continuous(if rare > 0 { 36 } else { 32 }) }.polling().introduced();
+        let mut fleet = Fleet { is_cut, is_regular, rare, ..Fleet::new(if rare > 0 { 36 } else { 32 }) }.polling().introduced();
         fleet.play(59, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
         let was_held = (0..30).filter(|_| fleet.play(1, |_| SUCCEEDS).held().is_some()).count() > 0;
         let reached = fleet.offered.range(..30).count();
@@ -112,7 +109,7 @@ fn the_first_regular_device_on_a_waitlist_decides_if_few_wait_at_a_time() {
 #[test]
 fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
     let is_cut = |device, secs| device < 200 && (1..30 * HOUR).contains(&secs);
-    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 200, ..Fleet::continuous(220) }.introduced();
+    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 200, ..Fleet::new(220) }.introduced();
     fleet.play(29, |turn| if turn % 2 == 0 { SUCCEEDS } else { IS_CUT_OFF }).runner.expect("r1", COMPLETED);
     (0..16).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None, "{}", fleet.status()));
     assert_eq!(fleet.offered.len(), 220);
@@ -122,7 +119,7 @@ fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
 fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
     let completed = || {
         let mut fleet =
-            Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(5) }.introduced();
+            Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::new(5) }.introduced();
         fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
         assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
         fleet
@@ -150,7 +147,7 @@ fn a_completed_release_is_paused_once_it_has_cut_off_clearly_more_than_a_quarter
 
 #[test]
 fn a_release_that_awaits_its_completion_is_paused_once_it_has_cut_off_most_devices() {
-    let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
+    let policy = Policy { auto_complete: false, ..crate::sequential::built_in() };
     let mut fleet =
         Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::with(policy, 5) }.introduced();
     let passed = fleet.play(29, |_| SUCCEEDS).runner.shows("r1");
@@ -160,7 +157,7 @@ fn a_release_that_awaits_its_completion_is_paused_once_it_has_cut_off_most_devic
 
 #[test]
 fn the_reports_of_new_devices_are_weaker_evidence_after_the_last_gate() {
-    let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
+    let policy = Policy { auto_complete: false, ..crate::sequential::built_in() };
     let mut fleet = Fleet { is_regular: |device, _| device < 5, ..Fleet::with(policy, 5) }.introduced();
     assert!(!fleet.play(29, |_| SUCCEEDS).status().contains("weaker evidence"), "{}", fleet.status());
     fleet.size += 3;
@@ -182,7 +179,7 @@ fn after_the_last_gate_only_reported_failures_roll_back_automatically() {
     for (size, auto_complete) in [(60, true), (60, false), (20, true), (20, false)] {
         for (script, state) in [(DIES, RolloutState::Paused), (FAILS, RolloutState::RolledBack)] {
             let automatic = crate::continuous::continuous("r1", |gate| {
-                (gate.learn, gate.auto_rollback, gate.trust_anonymous_reports) = (true, true, true);
+                (gate.auto_rollback, gate.trust_anonymous_reports) = (true, true);
             });
             let is_cut = |device, secs| device >= 8 && (1..30 * HOUR).contains(&secs);
             let mut fleet = Fleet { is_cut, ..Fleet::with(Policy { auto_complete, ..automatic }, size) }.introduced();
@@ -195,7 +192,7 @@ fn after_the_last_gate_only_reported_failures_roll_back_automatically() {
 
 #[test]
 fn devices_that_all_go_offline_after_the_last_gate_stop_nothing_but_are_not_called_healthy() {
-    let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
+    let policy = Policy { auto_complete: false, ..crate::sequential::built_in() };
     let mut fleet = Fleet { is_cut: |_, secs| secs >= 30 * HOUR, ..Fleet::with(policy, 30) }.introduced();
     assert!(fleet.play(29, |_| SUCCEEDS).status().contains("30 healthy"), "{}", fleet.status());
     assert!(!fleet.runner.with_status("r1", |status| status.has(Cause::DevicesOffline)));
@@ -206,27 +203,31 @@ fn devices_that_all_go_offline_after_the_last_gate_stop_nothing_but_are_not_call
 }
 
 #[test]
-fn a_release_that_was_advanced_to_everybody_is_paused_once_it_has_cut_off_most_devices() {
+fn a_release_that_was_advanced_to_everybody_is_closed_once_it_has_cut_off_most_devices() {
     // The canaries are missing after the advance, or before it.
     for hours in [0, 8] {
-        let mut fleet = Fleet::continuous(40).introduced();
+        let mut fleet = Fleet::new(40).introduced();
         fleet.play(hours, |_| IS_CUT_OFF).runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
-        assert_paused_until_acknowledged(fleet.play(8, |_| IS_CUT_OFF));
+        assert!(fleet.play(8, |_| IS_CUT_OFF).runner.release("r1").rollout.is_closed(), "{}", fleet.status());
+        assert_eq!(fleet.runner.decision("new", &[]), "NOT_IN_PHASE");
+        // Skipping the last gate too leaves no stage that a hold could close.
+        fleet.runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
+        assert_paused_until_acknowledged(&mut fleet);
     }
 }
 
 #[test]
 fn canaries_without_a_known_interval_stay_missing_after_an_advance() {
-    let mut fleet = Fleet { is_regular: |_, secs| secs >= 4 * STEP, ..Fleet::continuous(300) };
+    let mut fleet = Fleet { is_regular: |_, secs| secs >= 4 * STEP, ..Fleet::new(300) };
     assert!(fleet.play(12, |_| IS_CUT_OFF).status().contains("10 missing"), "{}", fleet.status());
     fleet.runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
     assert!(fleet.status().contains("10 missing"), "{}", fleet.status());
-    assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Paused);
+    assert!(fleet.runner.release("r1").rollout.is_closed());
 }
 
 #[test]
 fn the_status_of_a_completed_release_names_a_first_failure() {
-    let mut fleet = Fleet::continuous(20).introduced();
+    let mut fleet = Fleet::new(20).introduced();
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     fleet.check(20, true);
     fleet.runner.reports(20, "r1", tidegate_fleet::EventKind::Failed, "");
@@ -236,8 +237,7 @@ fn the_status_of_a_completed_release_names_a_first_failure() {
 #[test]
 fn a_release_with_a_waitlist_is_paused_once_it_has_cut_off_the_devices_that_need_no_slot() {
     for (new, is_paused) in [(3, false), (8, true)] {
-        let mut fleet =
-            Fleet { is_cut: |device, secs| (40..200).contains(&device) && secs > 0, ..Fleet::continuous(200) }.introduced();
+        let mut fleet = Fleet { is_cut: |device, secs| (40..200).contains(&device) && secs > 0, ..Fleet::new(200) }.introduced();
         fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
         let rollout = &fleet.runner.release("r1").rollout;
         assert_eq!((rollout.dismissed.len(), rollout.open_boards.len()), (160, 1));
@@ -255,7 +255,7 @@ fn a_release_with_a_waitlist_is_paused_once_it_has_cut_off_the_devices_that_need
 #[test]
 fn a_widened_release_is_paused_once_it_has_cut_off_new_targets_of_a_passed_stage() {
     for (wider, new) in [(of_devices(0..98), 12), (Selector::default(), 12), (of_devices(0..98), 3)] {
-        let mut policy = crate::continuous::continuous("r1", |gate| gate.learn = true);
+        let mut policy = crate::sequential::built_in();
         let test = |it: &Stage| Stage { name: format!("test-{}", it.name), selector: of_devices(98..200), ..it.clone() };
         let added = policy.stages.iter().map(|stage| Stage { selector: wider.clone(), ..stage.clone() });
         policy.stages = policy.stages.iter().map(test).chain(added).collect();
@@ -281,7 +281,7 @@ fn assert_paused_until_acknowledged(fleet: &mut Fleet) {
 /// Half of 30 devices return after completion, and need no slot.
 fn with_latecomers() -> Fleet {
     let mut fleet =
-        Fleet { is_cut: |device, secs| device >= 15 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(30) }.introduced();
+        Fleet { is_cut: |device, secs| device >= 15 && (1..30 * HOUR).contains(&secs), ..Fleet::new(30) }.introduced();
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
     fleet
@@ -337,7 +337,7 @@ fn a_few_devices_that_are_switched_off_while_they_wait_stop_no_completed_release
 #[test]
 fn a_slice_that_has_only_deferred_keeps_its_canary_limit_after_completion() {
     for (rare, has_waitlist) in [(25, true), (8, false)] {
-        let mut fleet = Fleet { rare, rare_script: &[(0, Act::Report(Deferred))], ..Fleet::continuous(75) }.introduced();
+        let mut fleet = Fleet { rare, rare_script: &[(0, Act::Report(Deferred))], ..Fleet::new(75) }.introduced();
         fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
         assert_eq!(fleet.offered.len(), 75, "every device has had a turn");
         assert_eq!(fleet.runner.offered(rare, "r1").len(), rare.min(10));
@@ -349,7 +349,7 @@ fn a_slice_that_has_only_deferred_keeps_its_canary_limit_after_completion() {
 fn a_report_stays_weaker_evidence_after_completion_until_its_device_checks() {
     const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (4 * HOUR, Act::GoOnline)];
     let is_cut = |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs);
-    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 2, ..Fleet::continuous(5) }.introduced();
+    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 2, ..Fleet::new(5) }.introduced();
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert!(fleet.play(3, |_| RETURNS).status().contains("weaker evidence: 3 of"), "{}", fleet.status());
     assert!(!fleet.play(3, |_| RETURNS).status().contains("weaker evidence"), "{}", fleet.status());

@@ -15,7 +15,7 @@ use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, START, WITHDRAW, hold, key,
 use crate::waitlist::of_devices;
 
 fn built_in(release: &str) -> Policy {
-    continuous(release, |gate| gate.learn = true)
+    continuous(release, |_| ())
 }
 
 /// The stages of `--stages`.

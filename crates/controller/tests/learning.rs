@@ -1,4 +1,4 @@
-//! What an adaptive gate compares a release with: the crashes of other devices, earlier releases, and the rest of the fleet.
+//! What a gate compares a release with: the crashes of other devices, earlier releases, and the rest of the fleet.
 
 use std::collections::BTreeSet;
 
@@ -6,9 +6,9 @@ use tidegate_controller::count_outcomes;
 use tidegate_fleet::EventKind::{Crashed, Downloading, Failed, RolledBackLocally, Succeeded};
 use tidegate_fleet::rows::FleetRow;
 use tidegate_fleet::{ReleaseFinder, ReportedRelease, Sighting};
-use tidegate_model::{Policy, RolloutState, Spec, Verb};
+use tidegate_model::{GateTest, Policy, RolloutState, Spec, Verb};
 
-use crate::adaptive::built_in;
+use crate::sequential::built_in;
 use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, WITHDRAW, key, os, release_id};
 
 const DEVICES: usize = 400;
@@ -42,9 +42,8 @@ impl Fleet {
         self.runner.fleet_state.record_sighting(&sighting, self.runner.now);
     }
 
-    fn deploy(&mut self, release: &'static str, learn: bool, verb: Verb) -> &mut Self {
-        let mut policy = Policy { release: release_id(release), ..built_in() };
-        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = learn);
+    fn deploy(&mut self, release: &'static str, verb: Verb) -> &mut Self {
+        let policy = Policy { release: release_id(release), ..built_in() };
         self.runner.apply(vec![Spec::Policy(policy)]).act(release, verb);
         (self.release, self.updated, self.tried) = (release, BTreeSet::new(), BTreeSet::new());
         self
@@ -91,7 +90,7 @@ fn crashes_count_only_beyond_what_the_fleet_shows_anyway() {
                 fleet.crashes(device, "r0");
             }
         };
-        assert_eq!(fleet.deploy("r1", false, PUBLISH).play(|_| false, crashes), expected, "{}", fleet.status());
+        assert_eq!(fleet.deploy("r1", PUBLISH).play(|_| false, crashes), expected, "{}", fleet.status());
         if expected == RolloutState::Paused {
             assert_eq!(fleet.tried.len(), 10);
             assert!(fleet.status().contains("on earlier releases"), "{}", fleet.status());
@@ -108,7 +107,7 @@ fn the_crashes_of_a_stopped_release_excuse_nothing() {
         .reported(0..DEVICES, "r1", Succeeded)
         .reported(0..DEVICES, "r1", Crashed)
         .act("r1", Verb::Pause);
-    let state = fleet.deploy("r2", false, SUPERSEDE).play(|_| false, |fleet, device| fleet.crashes(device, "r1"));
+    let state = fleet.deploy("r2", SUPERSEDE).play(|_| false, |fleet, device| fleet.crashes(device, "r1"));
     assert_eq!((state, fleet.tried.len()), (RolloutState::Paused, 10));
 }
 
@@ -121,8 +120,19 @@ fn usual_failures_raise_the_tolerance_up_to_a_limit() {
         let mut fleet = Fleet::new(|_| vec![]);
         (0..DEVICES)
             .for_each(|device| _ = fleet.runner.notes(device, "r0", if device % before == 0 { Failed } else { Succeeded }, ""));
-        assert_eq!(fleet.deploy("r1", true, PUBLISH).play(|device| device % now == 0, |_, _| {}), expected, "{before} {now}");
+        assert_eq!(fleet.deploy("r1", PUBLISH).play(|device| device % now == 0, |_, _| {}), expected, "{before} {now}");
     }
+}
+
+#[test]
+fn the_failures_of_a_stopped_slice_do_not_raise_the_tolerance() {
+    let is_rare = |device: usize| device.is_multiple_of(30);
+    let mut fleet = Fleet::new(|device| vec![("carrier", if is_rare(device) { "rare" } else { "large" })]);
+    assert_eq!(fleet.deploy("r1", PUBLISH).play(is_rare, |_, _| {}), RolloutState::Completed);
+    assert_eq!(fleet.runner.stopped_slices("r1"), ["carrier rare"]);
+    let findings = fleet.deploy("r2", PUBLISH).runner.explain("r2").findings;
+    let limit = findings.iter().find(|(_, it)| it.test == GateTest::Failures).unwrap().1.reading.limit.to_string();
+    assert_eq!(limit, "1% tolerated, 10% unacceptable");
 }
 
 #[test]
@@ -141,41 +151,47 @@ fn lab_devices_with_many_attributes_hide_no_slice() {
             let carrier = if is_rare(device) { "rare" } else { ["one", "other"][device % 2] };
             fleet.checks(device, "r0", None, &[("carrier", carrier)]);
         }
-        let status = fleet.deploy("r1", true, PUBLISH).status();
+        let status = fleet.deploy("r1", PUBLISH).status();
         assert!(status.contains("slices with their own canaries: by carrier, previous release"), "{lab_devices}: {status}");
         fleet.play(is_rare, |_, _| {});
         let harmed = fleet.tried.iter().filter(|device| is_rare(**device)).count();
-        assert!(harmed <= 10 && fleet.status().contains("carrier rare: "), "{lab_devices}: {harmed}, {}", fleet.status());
+        assert!(
+            harmed <= 10 && fleet.runner.stopped_slices("r1") == ["carrier rare"],
+            "{lab_devices}: {harmed}, {}",
+            fleet.status()
+        );
     }
 }
 
 #[test]
 fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_named() {
     let is_rare = |device: usize| device.is_multiple_of(30);
-    let by_carrier = Fleet::new(|device| vec![("carrier", if is_rare(device) { "rare" } else { "large" })]);
+    let mut by_carrier = Fleet::new(|device| vec![("carrier", if is_rare(device) { "rare" } else { "large" })]);
     let mut by_release = Fleet::new(|_| vec![]);
     by_release.runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test");
     (0..DEVICES).filter(|device| !is_rare(*device)).for_each(|device| by_release.checks(device, "r1", None, &[]));
-    for (mut fleet, name) in [(by_carrier, "carrier rare: "), (by_release, "previous release r0: ")] {
-        assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_rare, |_, _| {}), RolloutState::Paused);
-        assert!(fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10);
-        assert!(fleet.status().contains(name), "{}", fleet.status());
+    assert_eq!(by_carrier.deploy("r2", PUBLISH).play(is_rare, |_, _| {}), RolloutState::Completed);
+    assert_eq!(by_carrier.runner.stopped_slices("r2"), ["carrier rare"]);
+    // No hold can select these devices.
+    assert_eq!(by_release.deploy("r2", PUBLISH).play(is_rare, |_, _| {}), RolloutState::Paused);
+    assert!([&by_carrier, &by_release].iter().all(|fleet| fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10));
 
-        fleet.runner.act("r2", WITHDRAW);
-        for device in fleet.tried.clone() {
-            let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-            fleet.runner.fleet_state.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, fleet.runner.now);
-        }
-        fleet.runner.settle();
-        assert!(fleet.status().contains(name), "after its devices were offered another release: {}", fleet.status());
+    let (mut fleet, name) = (by_release, "previous release r0: ");
+    assert!(fleet.status().contains(name), "{}", fleet.status());
+    fleet.runner.act("r2", WITHDRAW);
+    for device in fleet.tried.clone() {
+        let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        fleet.runner.fleet_state.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, fleet.runner.now);
     }
+    fleet.runner.settle();
+    assert!(fleet.status().contains(name), "after its devices were offered another release: {}", fleet.status());
 }
 
 #[test]
 fn successes_that_are_logged_before_their_offers_stay_in_their_slice() {
     let mut fleet = Fleet::new(|_| vec![]);
     (0..DEVICES).for_each(|device| fleet.checks(device, "r0", Some("r0"), &[]));
-    fleet.deploy("r1", true, PUBLISH);
+    fleet.deploy("r1", PUBLISH);
     let offered = fleet.runner.offered(DEVICES, "r1");
     for device in &offered {
         let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
@@ -198,14 +214,14 @@ fn an_attribute_that_the_update_changes_makes_no_slice_of_the_failures() {
             fleet.checks(device, "r1", None, &[("kernel", "7")]);
         }
     };
-    assert_eq!(fleet.deploy("r1", true, PUBLISH).play(|device| device % 80 == 79, reports_kernel), RolloutState::Completed);
+    assert_eq!(fleet.deploy("r1", PUBLISH).play(|device| device % 80 == 79, reports_kernel), RolloutState::Completed);
 }
 
 #[test]
 fn devices_that_fail_every_release_neither_fail_nor_fill_the_slice_of_their_old_version() {
     let (mut fleet, is_broken) = (Fleet::new(|_| vec![]), |device: usize| device % 33 == 32);
-    assert_eq!(fleet.deploy("r1", true, PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
-    assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
+    assert_eq!(fleet.deploy("r1", PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
+    assert_eq!(fleet.deploy("r2", PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
     assert_eq!(fleet.tried.len(), DEVICES);
 }
 
@@ -220,7 +236,7 @@ fn a_fault_of_devices_that_skipped_an_offer_reaches_ten_of_them() {
                 fleet.runner.notes(device, "r1", if is_behind(device) { Downloading } else { Succeeded }, "");
             }
         }
-        assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_behind, |_, _| {}), RolloutState::Paused);
+        assert_eq!(fleet.deploy("r2", PUBLISH).play(is_behind, |_, _| {}), RolloutState::Paused);
         assert!(fleet.tried.iter().filter(|device| is_behind(**device)).count() <= 10);
         assert!(fleet.status().contains("previous release r0: "), "{}", fleet.status());
     }
@@ -246,7 +262,7 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
             let version = if is_rare(device) { "0.0.7" } else { "0.0.8" };
             reports(&mut fleet, device, ReportedRelease { version, ..ReportedRelease::default() });
         }
-        fleet.deploy("r1", true, PUBLISH);
+        fleet.deploy("r1", PUBLISH);
         fleet
     };
     assert_eq!(fleet().play(|device| device % 80 == 79, checks_again), RolloutState::Completed);

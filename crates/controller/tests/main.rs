@@ -1,7 +1,6 @@
 //! The controller, run against the real state machine.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-mod adaptive;
 mod contact;
 mod continuous;
 mod crashes;
@@ -31,7 +30,10 @@ mod quotas;
 mod rollback;
 mod rosters;
 mod scans;
+mod sequential;
+mod slice_stops;
 mod status;
+mod strangers;
 mod support;
 mod targets;
 mod unfinished;

@@ -1,8 +1,8 @@
 //! G-75: problems that no other release of the product has shown.
 
-use tidegate_controller::Failure;
 use tidegate_controller::Verdict;
 use tidegate_fleet::EventKind::{Failed, RolledBackLocally, Succeeded};
+use tidegate_model::GateTest;
 use tidegate_model::{Basis, Exposure, Gate, OnGateFail, Span, Spec, Verb};
 
 use crate::support::{HOUR, PUBLISH, Runner, SUPERSEDE, after, canary, percent, stage, staged};
@@ -24,6 +24,7 @@ fn g_75_a_new_problem_pauses_and_a_false_positive_resumes_at_the_same_share() {
     let mut runner = Runner::with(staged("r1", stages));
     runner.sees(0..40, &[]);
     let before = runner.offered(40, "r1");
+    [3, 4, 6, 7, 8, 9, 42, 45].into_iter().for_each(|device| _ = runner.offers(device..device + 1, &[], Some("r1")));
     // What r0 has shown is not new, nor is a failure without a code or the code of a success.
     runner.notes(1, "r0", Failed, "wifi");
     runner.notes(42, "r1", RolledBackLocally, "wifi");
@@ -32,7 +33,7 @@ fn g_75_a_new_problem_pauses_and_a_false_positive_resumes_at_the_same_share() {
     assert!(new_codes(&runner, "r1").is_empty());
     // One device is enough, whatever the sample.
     runner.notes(45, "r1", RolledBackLocally, "modem");
-    assert_eq!(runner.explain("r1").verdict, Some(Verdict::Fail(Failure::NewProblem)));
+    assert_eq!(runner.explain("r1").verdict, Some(Verdict::Fail(GateTest::NewProblem)));
     runner.settle();
     runner.expect("r1", "Paused some - NEW_PROBLEM");
     assert_eq!(new_codes(&runner, "r1"), ["modem"]);

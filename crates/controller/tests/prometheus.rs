@@ -8,7 +8,7 @@ use tidegate_controller::{Controller, Series};
 use tidegate_fleet::EventKind::Succeeded;
 use tidegate_model::{Exposure, Gate, Policy, PrometheusQuery, RolloutState, Span, Threshold, Verb};
 
-use crate::adaptive::{built_in, with_fleet};
+use crate::sequential::{built_in, with_fleet};
 use crate::support::{HOUR, Runner, START, domains, release_id, stage, staged};
 
 type QueryResult = Result<Vec<Series>, String>;

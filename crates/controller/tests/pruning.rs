@@ -11,7 +11,7 @@ use tidegate_model::{
     RetentionChange, RetentionRule, Span, Spec, Verb, roster,
 };
 
-use crate::adaptive::{built_in, take, with_fleet};
+use crate::sequential::{built_in, take, with_fleet};
 use crate::support::{HOUR, PUBLISH, Runner, bundle, hold, os, release, release_id};
 
 /// The completed releases r0 to r7, an hour apart.
@@ -144,7 +144,9 @@ fn a_rule_goes_with_its_product() {
 
 #[test]
 fn a_completed_rollout_keeps_only_the_size_of_its_roster() {
-    let mut runner = with_fleet(built_in(), 60);
+    let mut policy = built_in();
+    policy.stages[1] = tidegate_model::Stage::everybody();
+    let mut runner = with_fleet(policy, 60);
     for hour in 1..20 {
         take(&mut runner, 0..60, &[Succeeded]);
         runner.at(hour * HOUR);

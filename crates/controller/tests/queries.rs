@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use tidegate_controller::count_outcomes;
 use tidegate_controller::limits::TALLY_EXACT_DEVICES_MAX;
 use tidegate_fleet::limits::TALLY_SEEN_BUCKET;
-use tidegate_fleet::{CheckTiming, DeviceFilter, EventKind, FleetState, Sighting, count_versions, known_devices};
+use tidegate_fleet::{DeviceFilter, EventKind, FleetState, Sighting, count_versions, known_devices};
 use tidegate_model::{Gate, Span, Spec, Timestamp};
 
 use crate::evidence::restored;
@@ -26,9 +26,9 @@ fn sighting(device: &str, attributes: &[(&str, &str)]) -> Sighting {
     }
 }
 
-/// A rollout with an adaptive gate, in a fleet that is too large for a scan.
+/// A rollout with a sequential test, in a fleet that is too large for a scan.
 static LARGE: LazyLock<Runner> = LazyLock::new(|| {
-    let gate = Gate { deadline: Some(Span::from_secs(3_600)), ..crate::adaptive::gate() };
+    let gate = Gate { deadline: Some(Span::from_secs(3_600)), ..crate::sequential::gate() };
     let mut runner = Runner::with(canary("r1", gate));
     for number in 0..=TALLY_EXACT_DEVICES_MAX {
         let seen = sighting(&format!("idle{number}"), &[("region", "eu"), ("serial", &format!("s{number}"))]);
@@ -48,9 +48,9 @@ proptest! {
             let (device, release) = (format!("d{device}"), ["r0", "r1", "r1", "r1"][release]);
             match action {
                 11 | 12 => {
-                    // Only a scan knows check intervals, so these devices get none.
-                    let (offered, timing) = (Some(release_id(release)), Some(CheckTiming { at: now, interval: Some(Span::ZERO) }));
-                    fleet_state.record_sighting(&Sighting { offered, timing, ..sighting(&device, &[]) }, now);
+                    // Only a scan knows the times of checks, and that a deadline starts again when a device begins.
+                    let offer = Sighting { offered: Some(release_id(release)), ..sighting(&format!("offered-{device}"), &[]) };
+                    fleet_state.record_sighting(&offer, now);
                 }
                 13 => fleet_state.record_sighting(&Sighting { runs: Some(release_id(release)), ..sighting(&device, &[]) }, now),
                 14 => fleet_state.clear(&os(), &key(&device), &LARGE.release(release).bundle),

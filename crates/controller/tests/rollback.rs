@@ -13,7 +13,7 @@ use tidegate_model::{
     Stage, TrustChange, Verb,
 };
 
-use crate::adaptive::{built_in, play, with_fleet};
+use crate::sequential::{built_in, play, with_fleet};
 use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, bundle, hold, key, os, release, release_id, stage, staged};
 
 const SUPERSEDE: Verb = Verb::Publish { supersede: true, insert_unphased: false };
@@ -160,8 +160,7 @@ fn a_superseded_release_is_the_target_only_if_it_was_healthy_for_the_same_device
 #[test]
 fn a_release_that_was_superseded_while_paused_is_a_target_only_by_name_and_with_an_acknowledgement() {
     let mut runner = with_fleet(built_in(), 5);
-    let mut policy = built_in();
-    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.continuous = true);
+    let policy = built_in();
     let mut failed = with_fleet(policy, 5);
     runner.act_because("r1", Verb::Complete, "test").act("r1", Verb::Pause);
     failed.act_because("r1", Verb::Complete, "test").reported(0..5, "r1", tidegate_fleet::EventKind::RolledBackLocally);

@@ -4,7 +4,7 @@ use tidegate_controller::Lookup;
 use tidegate_fleet::EventKind;
 use tidegate_model::{Exposure, Gate, Salt, Span, Spec, Verb};
 
-use crate::adaptive::gate;
+use crate::sequential::gate;
 use crate::support::{HOUR, PUBLISH, Runner, Sliced, release_id, share, stage, staged};
 
 const DEVICES: usize = 400;

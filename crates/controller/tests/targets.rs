@@ -9,11 +9,17 @@ use tidegate_model::{
     Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Product, ReleaseSpec, RolloutState, Selector, Spec, Stage,
 };
 
-use crate::adaptive::{built_in, gate, play, policy, with_fleet};
+use crate::sequential::{built_in, gate, play, policy, with_fleet};
 use crate::support::{ADVANCE, PUBLISH, Runner, cohort, device, hold, key, percent, product, release, release_id, texts};
 
 fn name(number: usize) -> String {
     format!("d{number}")
+}
+
+/// It ends with a stage for everybody, so no device is paced after its gates.
+fn unpaced(mut policy: Policy) -> Policy {
+    policy.stages.push(tidegate_model::Stage { name: "rest".to_owned(), ..tidegate_model::Stage::everybody() });
+    policy
 }
 
 /// A freeze of the devices from `first` to 59, which is in place when `policy` is published.
@@ -53,9 +59,11 @@ fn the_counts_of_a_failed_gate_include_devices_that_fail_after_its_verdict() {
 
 #[test]
 fn devices_that_appear_in_the_last_stage_are_paced() {
-    let mut runner = with_fleet(built_in(), 1);
+    let mut policy = built_in();
+    policy.stages[1].gate = Some(tidegate_model::Gate { approvals: 1, ..gate() });
+    let mut runner = with_fleet(policy, 1);
     play(&mut runner, 0..1, 1, |_| &[Succeeded]);
-    runner.expect("r1", "Active all BAKING");
+    runner.expect("r1", "Active all AWAITING_APPROVAL");
     runner.sees(1..200, &[]);
     assert_eq!(play(&mut runner, 1..200, 6, |_| &[Rebooting]).len(), 10 + 3 - 1);
     runner.expect("r1", "Paused all - GATE_FAILED");
@@ -83,19 +91,19 @@ fn a_hard_hold_on_the_release_suspends_its_stages() {
 
 #[test]
 fn a_held_majority_is_paced_when_its_hold_ends() {
-    let (mut runner, freeze) = with_held_devices(built_in(), 3);
+    let (mut runner, freeze) = with_held_devices(unpaced(built_in()), 3);
     assert_eq!(play(&mut runner, 0..60, 12, |_| &[Succeeded]).len(), 3);
     runner.expect("r1", "Active canary RUNNING");
     assert_eq!(runner.release("r1").rollout.held(), None, "waiting for a hold is no fault");
     runner.delete(freeze);
     assert_eq!(runner.offered(60, "r1").len(), 10 + 3 * 3);
     assert_eq!(play(&mut runner, 3..60, 6, |_| &[Succeeded]).len(), 57);
-    runner.expect("r1", "Completed all -");
+    runner.expect("r1", "Completed rest -");
 }
 
 #[test]
 fn a_cached_wait_for_held_targets_applies_to_its_stage_only() {
-    let (mut runner, _) = with_held_devices(built_in(), 3);
+    let (mut runner, _) = with_held_devices(unpaced(built_in()), 3);
     play(&mut runner, 0..60, 12, |_| &[Succeeded]);
     let id = release_id("r1");
     let waits =
@@ -116,16 +124,16 @@ fn a_held_minority_does_not_delay_the_rollout() {
 
 #[test]
 fn a_share_does_not_pass_on_the_few_devices_that_are_not_held() {
-    let (mut runner, freeze) = with_held_devices(policy(percent(50, Basis::Hash), &gate()), 6);
+    let (mut runner, freeze) = with_held_devices(unpaced(policy(percent(50, Basis::Hash), &gate())), 6);
     assert!(!play(&mut runner, 0..60, 12, |_| &[Succeeded]).is_empty());
     runner.delete(freeze);
-    play(&mut runner, 6..60, 3, |_| &[Rebooting]);
+    play(&mut runner, 6..60, 7, |_| &[Rebooting]);
     runner.expect("r1", "Paused canary - GATE_FAILED");
 }
 
 #[test]
 fn a_later_share_does_not_pass_on_the_proof_of_the_canary_while_its_devices_are_held() {
-    let mut runner = with_fleet(policy(percent(20, Basis::Roster), &gate()), 300);
+    let mut runner = with_fleet(unpaced(policy(percent(20, Basis::Roster), &gate())), 300);
     let canaries = runner.offered(300, "r1");
     let others = (0..300).filter(|number| !canaries.contains(number));
     let selector = Selector { devices: others.map(|number| key(&name(number))).collect(), ..Selector::default() };
@@ -134,8 +142,8 @@ fn a_later_share_does_not_pass_on_the_proof_of_the_canary_while_its_devices_are_
     assert_eq!(play(&mut runner, 0..300, 12, |_| &[Succeeded]).len(), 60);
     assert_eq!((runner.release("r1").rollout.state, runner.release("r1").rollout.stage_index), (RolloutState::Active, 1));
     runner.delete(ObjectRef::Hold(opt_out.id));
-    play(&mut runner, 0..300, 3, |_| &[Rebooting]);
-    runner.expect("r1", "Paused all - GATE_FAILED");
+    play(&mut runner, 0..300, 7, |_| &[Rebooting]);
+    runner.expect("r1", "Paused all - MORE_SILENT");
 }
 
 #[test]

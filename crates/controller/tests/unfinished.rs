@@ -15,14 +15,14 @@ fn hold(fleet: &Fleet) -> Held {
 
 #[test]
 fn a_hanging_canary_costs_a_small_fleet_only_one_more_set_of_canaries() {
-    let mut fleet = Fleet::continuous(20);
+    let mut fleet = Fleet::new(20);
     fleet.play(48, |turn| if turn < 2 { IS_PROMPT } else { HANGS });
     assert_eq!((fleet.offered.len(), hold(&fleet).cause), (6, HeldCause::NoReports), "{}", fleet.status());
 }
 
 #[test]
 fn one_hanging_canary_does_not_keep_a_good_release_from_the_others() {
-    let mut fleet = Fleet::continuous(20);
+    let mut fleet = Fleet::new(20);
     fleet.play(48, |turn| if turn == 2 { HANGS } else { IS_PROMPT });
     assert_eq!(fleet.offered.len(), 20, "{}", fleet.status());
 }
@@ -30,7 +30,7 @@ fn one_hanging_canary_does_not_keep_a_good_release_from_the_others() {
 #[test]
 fn a_hold_says_that_devices_have_failed() {
     const FAILS: Script = &[(0, Act::Report(Installing)), (STEP, Act::Report(RolledBackLocally))];
-    let mut fleet = Fleet::continuous(100);
+    let mut fleet = Fleet::new(100);
     let Held { cause, message, .. } = hold(fleet.play(48, |turn| [FAILS, HANGS, HANGS, IS_PROMPT, IS_PROMPT][turn % 5]));
     assert!(cause == HeldCause::TooFewSuccesses && message.contains("devices have failed"), "{cause:?}: {message}");
 }
@@ -39,7 +39,7 @@ fn a_hold_says_that_devices_have_failed() {
 fn a_hold_without_any_success_mentions_confirmation_and_does_not_suggest_skipping_the_gate() {
     const DEFERS: Script = &[(0, Act::Report(Installing)), (0, Act::Report(Deferred))];
     for script in [HANGS, DEFERS] {
-        let message = hold(Fleet::continuous(5).play(24 * 10, |_| script)).message;
+        let message = hold(Fleet::new(5).play(24 * 10, |_| script)).message;
         assert!(message.contains("tidegate-agent confirm") && !message.contains("advance"), "{message}");
     }
 }
@@ -47,7 +47,7 @@ fn a_hold_without_any_success_mentions_confirmation_and_does_not_suggest_skippin
 #[test]
 fn deferred_devices_have_tried_and_their_held_stage_does_not_grow() {
     const DEFERS: Script = &[(0, Act::Report(Installing)), (0, Act::Report(Deferred))];
-    let mut fleet = Fleet::continuous(100);
+    let mut fleet = Fleet::new(100);
     hold(fleet.play(24, |_| DEFERS));
     let (progress, offered) = (fleet.runner.explain("r1"), fleet.offered.len() as u64);
     for counts in [progress.counts, progress.stages[0].outcomes] {
@@ -58,7 +58,7 @@ fn deferred_devices_have_tried_and_their_held_stage_does_not_grow() {
 
 #[test]
 fn a_hold_suggests_a_rollback_only_if_devices_can_go_back() {
-    let mut fleet = Fleet::continuous(5);
+    let mut fleet = Fleet::new(5);
     assert!(hold(fleet.play(24 * 10, |_| HANGS)).message.ends_with("run `tidegate rollback os --version r1`"));
     let message = fleet.runner.act("r0", tidegate_model::Verb::Disable).explain("r1").held.unwrap().message;
     assert!(message.ends_with("withdraw it with `tidegate rollout withdraw r1`"), "{message}");
@@ -75,7 +75,7 @@ fn the_start_of_a_late_retry_does_not_end_a_hold() {
         32..36 => HANGS,
         _ => IS_PROMPT,
     };
-    let mut fleet = Fleet::continuous(300);
+    let mut fleet = Fleet::new(300);
     let offered = fleet.play(30, script).offered.len();
     for _ in 0..20 {
         assert_eq!((fleet.play(1, script).offered.len(), hold(&fleet).cause), (offered, HeldCause::TooFewSuccesses));
@@ -84,7 +84,7 @@ fn the_start_of_a_late_retry_does_not_end_a_hold() {
 
 #[test]
 fn a_rollback_does_not_turn_hanging_devices_into_failures() {
-    let mut fleet = Fleet::continuous(20);
+    let mut fleet = Fleet::new(20);
     fleet.play(48, |turn| if turn < 2 { IS_PROMPT } else { HANGS });
     crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
     let counts = fleet.runner.at(60 * HOUR).explain("r1").counts;
@@ -94,7 +94,7 @@ fn a_rollback_does_not_turn_hanging_devices_into_failures() {
 #[test]
 fn a_pause_before_the_last_success_does_not_delay_a_hold() {
     let script = |turn| if turn < 2 { IS_PROMPT } else { HANGS };
-    let mut fleet = Fleet::continuous(20);
+    let mut fleet = Fleet::new(20);
     fleet.runner.act("r1", Verb::Pause);
     fleet.play(100, script).runner.act("r1", Verb::Resume { acknowledge: false });
     assert_eq!(fleet.play(2, script).held(), None);

@@ -10,7 +10,7 @@ use tidegate_model::{
     Command, Exposure, Gate, HoldKind, HoldScope, MaxUnavailable, ObjectRef, Policy, Rollback, Selector, Span, Spec, Stage, Verb,
 };
 
-use crate::adaptive::built_in;
+use crate::sequential::built_in;
 use crate::support::{HOUR, Runner, cohort_id, domains, hold, key, of_env, os, release_id, stage, staged};
 
 fn limited(limit: Option<&str>) -> Policy {
@@ -113,8 +113,7 @@ fn a_percentage_counts_the_targets_that_are_blocked() {
 
 #[test]
 fn absent_devices_are_not_tried_one_at_a_time() {
-    let mut policy = limited(Some("1"));
-    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+    let policy = limited(Some("1"));
     let (mut runner, mut updated) = (Runner::new(), BTreeSet::new());
     runner.sees(0..60, &[]).at(60).apply(vec![Spec::Policy(policy)]).act("r1", crate::support::PUBLISH);
     for step in 1..=6 * 30 {
@@ -169,7 +168,7 @@ fn a_release_that_takes_down_all_slots_fails_its_gate() {
     canaries.iter().for_each(|device| checks(&mut runner, *device, "r0", None, Some((QUEUED_ATTRIBUTE, "stable"))));
     assert_eq!((canaries.len(), slots(&mut runner).split(' ').count()), (2, 2));
     canaries.iter().for_each(|device| begins(&mut runner, *device));
-    for minute in 1..180 {
+    for minute in (1..400).step_by(3) {
         let admitted = runner.at(60 * minute).offered(40, "r1");
         for device in (0..40).filter(|device| !canaries.contains(device)) {
             checks(&mut runner, device, "r0", None, admitted.contains(&device).then_some((QUEUED_ATTRIBUTE, "stable")));

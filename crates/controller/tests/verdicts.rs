@@ -45,10 +45,10 @@ fn failures_that_arrive_before_the_successes_do_not_stop_a_good_release() {
 }
 
 #[test]
-fn devices_that_never_finish_dilute_failures_only_for_an_hour() {
-    let mut runner = Runner::with(canary("r1", tested()));
-    runner.sees(0..2_000, &[]).reported(0..2_000, "r1", Downloading).reported(0..20, "r1", Failed);
-    runner.at(HOUR - 1).expect("r1", "Active canary BAKING").at(HOUR).expect("r1", "Paused canary - GATE_FAILED");
+fn devices_that_never_finish_dilute_failures_only_for_five_deadlines() {
+    let mut runner = Runner::with(canary("r1", Gate { deadline: Some(Span::from_secs(HOUR)), ..tested() }));
+    runner.sees(0..2_000, &[]).reported(0..2_000, "r1", Downloading).reported(0..20, "r1", RolledBackLocally);
+    runner.at(5 * HOUR - 1).expect("r1", "Active canary RUNNING").at(5 * HOUR).expect("r1", "Paused canary - GATE_FAILED");
 }
 
 /// Ten devices install, and five hours later a thousand. An hour after that, `rolling_back` roll back.
@@ -64,34 +64,6 @@ fn fresh_installs_do_not_outvote_a_fault_that_shows_late() {
         assert_eq!(after_rollbacks(gate.clone(), 0..10), "Paused canary - GATE_FAILED");
         assert_eq!(after_rollbacks(gate, 9..19), "Active canary BAKING", "as many failures among all devices are tolerated");
     }
-}
-
-/// 20 of 2,000 devices are of a rare model. All others have succeeded, except for a few.
-fn with_rare_model(gate: Gate) -> Runner {
-    let mut runner = Runner::with(canary("r1", Gate { isolate: vec!["model".to_owned()], ..gate }));
-    runner.sees(0..20, &[("model", "rare")]).sees(20..400, &[("model", "a")]).sees(400..2_000, &[("model", "b")]);
-    runner.reported(28..2_000, "r1", Succeeded).reported(20..28, "r1", Failed);
-    runner
-}
-
-#[test]
-fn a_rare_model_that_always_fails_is_held_although_the_fleet_is_healthy() {
-    for gate in [tested(), limited()] {
-        let mut runner = with_rare_model(gate);
-        runner.reported(0..4, "r1", Failed);
-        assert_eq!(runner.decision("d10", &[("model", "rare")]), "OFFER_LATEST r1");
-        runner.reported(4..6, "r1", Failed).expect("r1", "Active canary BAKING");
-        let held = tidegate_controller::held_values(runner.state.catalog(), &crate::support::release_id("r1"));
-        assert_eq!(held, [("model".to_owned(), "rare".to_owned())]);
-    }
-}
-
-#[test]
-fn a_failing_model_that_is_too_common_to_hold_stops_the_release() {
-    let mut runner = Runner::with(canary("r1", Gate { isolate: vec!["model".to_owned()], ..tested() }));
-    runner.sees(0..1_000, &[("model", "a")]).sees(1_000..2_000, &[("model", "b")]).reported(0..1_000, "r1", Succeeded);
-    runner.reported(1_000..1_005, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
-    runner.at(60).act_because("r1", ACKNOWLEDGE, "known").expect("r1", "Active canary BAKING known");
 }
 
 #[test]

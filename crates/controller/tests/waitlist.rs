@@ -11,7 +11,7 @@ use tidegate_model::{
     StageState, Verb, Window,
 };
 
-use crate::adaptive::{built_in, play, with_fleet};
+use crate::sequential::{built_in, play, with_fleet};
 use crate::support::{
     ADVANCE, HOUR, PUBLISH, Runner, START, bundle, cohort, cohort_id, hold, key, of_env, os, release, release_id,
 };
@@ -44,7 +44,7 @@ fn comes_back(runner: &mut Runner, devices: Range<usize>, reports: &'static [Eve
 fn a_release_that_breaks_returning_devices_reaches_few_and_is_paused() {
     let mut runner = completed_without(200);
     assert!(has_waitlist(&runner, "r1"));
-    let harmed = comes_back(&mut runner, 2..202, &[Rebooting]).len();
+    let harmed = comes_back(&mut runner, 2..202, &[EventKind::RolledBackLocally]).len();
     assert!((4..=10 + 3 * 2).contains(&harmed), "{harmed}");
     runner.expect("r1", "Paused all - LATE_TROUBLE");
     runner.act_because("r1", Verb::Resume { acknowledge: true }, "known");
@@ -64,7 +64,7 @@ fn a_good_release_reaches_all_returning_devices_and_the_waitlist_ends() {
 fn completed_without_slice(attribute: &str, live: usize, all: usize) -> Runner {
     let mut runner = Runner::new();
     runner.sees(0..live, &[(attribute, "new")]).sees(live..all, &[(attribute, "retired")]);
-    runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    runner.apply(vec![Spec::Policy(crate::sequential::built_in())]).act("r1", PUBLISH);
     assert_eq!(play(&mut runner, 0..live, 20, |_| &[Succeeded]).len(), live);
     runner.expect("r1", "Completed all -");
     runner
@@ -97,7 +97,7 @@ fn a_waitlist_is_held_while_the_canaries_of_a_slice_do_not_finish() {
 
 #[test]
 fn status_says_that_one_stalled_canary_stops_the_growth() {
-    let mut runner = with_fleet(crate::continuous::continuous("r1", |gate| gate.learn = true), 600);
+    let mut runner = with_fleet(crate::sequential::built_in(), 600);
     let status = |runner: &mut Runner| {
         let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
         let statuses = Statuses::new(&runner.state, runner.now);
@@ -116,7 +116,7 @@ fn status_says_that_one_stalled_canary_stops_the_growth() {
 fn a_rollout_is_held_as_soon_as_a_minority_slice_stalls_and_status_names_it() {
     let mut runner = Runner::new();
     runner.sees(0..580, &[("site", "north")]).sees(580..600, &[("site", "south")]);
-    runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    runner.apply(vec![Spec::Policy(crate::sequential::built_in())]).act("r1", PUBLISH);
     let mut reached = BTreeSet::new();
     while !runner.explain("r1").waits.concat().contains("site south: ") {
         for device in runner.offered(600, "r1").into_iter().filter(|device| reached.insert(*device)) {
@@ -152,7 +152,7 @@ fn an_absent_slice_does_not_block_completion_and_keeps_its_canaries() {
 fn devices_whose_version_has_no_release_have_their_own_canaries() {
     let mut runner = Runner::new();
     runner.sees(0..200, &[]).reported(0..40, "r0", EventKind::Running);
-    runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    runner.apply(vec![Spec::Policy(crate::sequential::built_in())]).act("r1", PUBLISH);
     assert_eq!(play(&mut runner, 0..40, 20, |_| &[Succeeded]).len(), 40);
     assert_eq!(comes_back(&mut runner, 40..200, &[Rebooting]).len(), 10);
     assert!(runner.explain("r1").waits.concat().contains("previous release (unknown): "));
@@ -163,17 +163,6 @@ fn few_absent_targets_need_no_waitlist() {
     let runner = completed_without(4);
     assert!(!has_waitlist(&runner, "r1"));
     assert_eq!(runner.offered(6, "r1").len(), 6);
-}
-
-#[test]
-fn devices_that_were_unknown_at_completion_do_not_wait() {
-    let runner = completed_without(200);
-    let snapshot = snapshot(&runner);
-    for device in [Some("new"), None] {
-        assert_eq!(decide(&snapshot, &request(device), runner.now).reason, Reason::OfferLatest);
-        assert_eq!(decide_unmonitored(&snapshot, &request(device), Query::Update, runner.now).reason, Reason::OfferLatest);
-    }
-    assert_eq!(decide(&snapshot, &request(Some("d100")), runner.now).reason, Reason::NotInPhase);
 }
 
 #[test]

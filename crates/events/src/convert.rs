@@ -1,6 +1,6 @@
 //! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
-use tidegate_controller::{CellProgress, Progress, StageProgress};
+use tidegate_controller::{CellProgress, Finding, Progress, StageProgress};
 use tidegate_fleet::Report;
 use tidegate_fleet::{CheckTiming, Event, EventKind, FailurePhase, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_gateway::event_rules;
@@ -172,6 +172,20 @@ pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, no
         discarded_unauthenticated: discarded.unauthenticated,
         discarded_decommissioned: discarded.decommissioned,
         held: progress.held.as_ref().map(Into::into),
+        findings: progress.findings.iter().map(finding_out).collect(),
+    }
+}
+
+fn finding_out((domain, Finding { test, slice, reading }): &(Option<String>, Finding)) -> admin::GateFinding {
+    let (counted, devices) = reading.counted.unzip();
+    admin::GateFinding {
+        test: test.as_str().to_owned(),
+        slice: slice.clone(),
+        domain: domain.clone(),
+        counted,
+        devices,
+        limit: reading.limit.to_string(),
+        verdict: reading.verdict.as_str().to_owned(),
     }
 }
 

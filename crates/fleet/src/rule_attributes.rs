@@ -35,7 +35,7 @@ impl RuleAttributes {
             .flat_map(|selector: &Selector| selector.attributes.keys())
             .chain(requirements.flat_map(|requirement| requirement.attributes.keys()))
             .chain(stages().filter_map(|stage| Some(&stage.domains.as_ref()?.key)))
-            .chain(stages().flat_map(|stage| &stage.gate).flat_map(|gate| gate.isolate.iter().chain(&gate.site)));
+            .chain(stages().flat_map(|stage| &stage.gate).flat_map(|gate| &gate.site));
         Self(names.collect::<BTreeSet<_>>().into_iter().map(|name| normalized(name)).collect())
     }
 

@@ -126,7 +126,7 @@ impl SightingIntervals {
     }
 }
 
-/// Under an adaptive gate, a check after the soak proves its device.
+/// Under a sequential test, a check after the soak proves its device.
 fn soak_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
     let policy = catalog.policies().get(&release.id).filter(|_| waitlist::is_watched(catalog, release))?;
     cadence::soak(release, &policy.body).map(cadence::repeat_interval)

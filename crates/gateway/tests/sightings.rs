@@ -110,7 +110,9 @@ async fn during_a_rollout_it_is_recorded_every_five_minutes_however_it_names_its
 #[tokio::test(start_paused = true)]
 async fn under_a_continuous_gate_a_withheld_update_is_recorded_three_times_per_deadline() {
     let mut process = Process::new().await;
-    let gate = Gate { adaptive: true, continuous: true, deadline: Some(Span::from_secs(30 * 60)), ..Gate::default() };
+    let [tolerate, stop] = [10_000, 100_000].map(|ppm| tidegate_model::Ppm::new(ppm).unwrap());
+    let (sequential_test, deadline) = (Some(tidegate_model::SequentialTest { tolerate, stop }), Some(Span::from_secs(30 * 60)));
+    let gate = Gate { sequential_test, deadline, adaptive: true, continuous: true, ..Gate::default() };
     process.snapshot = support::with_gate(&process.snapshot, gate);
     process.tick(Delivery::Confirmed).await;
     assert_eq!(process.minutes_recorded(&request("idle", "os-r0"), 24).await, [0, 3]);

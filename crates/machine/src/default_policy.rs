@@ -38,7 +38,7 @@ pub(crate) fn assign(edit: &mut Edit, id: &ReleaseId) {
 /// Stores a policy that the caller did not write, and lists it in the outcome.
 pub(crate) fn store(edit: &mut Edit, policy: Policy) {
     let name = ObjectRef::Policy(policy.release.clone());
-    edit.put(policy, BumpRevision::Yes);
+    edit.put(if edit.settings.cluster_version >= SAFE_DEFAULTS { policy.with_rules(None) } else { policy }, BumpRevision::Yes);
     edit.name(name);
 }
 

@@ -49,6 +49,7 @@ pub mod settings;
 pub mod stages;
 mod state;
 pub mod state_parts;
+pub mod stopped_slices;
 mod trust;
 pub mod version_order;
 

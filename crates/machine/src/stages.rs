@@ -114,6 +114,12 @@ pub fn is_limited_behind(release: &Release, policy: &Policy) -> bool {
 /// True if the rollout may go on, still gated, when a newer release is published. Devices cannot skip a required one, so it may not.
 #[must_use]
 pub fn can_continue_behind(release: &Release, policy: &Policy, now: Timestamp) -> bool {
+    // The newer release would take the devices of the open domain, and the later domains would never open.
+    could_continue_behind(release, policy, now) && policy.stages.iter().all(|stage| stage.domains.is_none())
+}
+
+/// The same before cluster version 9.
+pub(crate) fn could_continue_behind(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
     tidegate_model::continuous::can_be_overtaken(release, policy)
         && rollout.state == RolloutState::Active

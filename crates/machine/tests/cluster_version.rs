@@ -190,3 +190,35 @@ fn the_raise_to_version_9_gives_a_hold_its_own_field() {
     let (after, typed) = (stored(&cluster), Held { signal: Signal::ProvenContact, slice: Some("site south".to_owned()), ..held });
     assert_eq!((after.version, &after.body.rollout.flag, after.body.rollout.held()), (expected_version, &None, Some(typed)));
 }
+
+#[test]
+fn from_version_9_a_gate_gets_the_rules_of_its_test_and_a_published_one_keeps_its_own() {
+    use tidegate_model::{Cohort, CohortId, Gate, Policy, ReleaseId, ReleaseSpec, Stage, Transition, Verb};
+    let mut cluster = Cluster::of_version(8);
+    let (os, stable) = (ProductId::new("os").unwrap(), CohortId::new("stable").unwrap());
+    let bundle = Bundle::new(BundleId::new("b1").unwrap(), os.clone());
+    let ids = ["published", "draft"].map(|id| ReleaseId::new(id).unwrap());
+    let releases =
+        ids.clone().map(|id| Spec::Release(Box::new(ReleaseSpec::new(id, os.clone(), stable.clone(), bundle.id.clone()))));
+    let sequential_test = tidegate_machine::built_in::gate(tidegate_machine::built_in::DEFAULT_BAKE).sequential_test;
+    let gate = Gate { sequential_test, isolate: vec!["model".to_owned()], ..Gate::default() };
+    let stages = vec![Stage { gate: Some(gate.clone()), ..Stage::everybody() }];
+    let policies = ids.clone().map(|id| Policy { stages: stages.clone(), ..Policy::implicit(id) });
+    let objects = [product("os", VersionScheme::SemVer, None), Spec::Cohort(Cohort::new(stable, os)), Spec::Bundle(bundle)];
+    cluster.apply(objects.into_iter().chain(releases).chain(policies.clone().map(Spec::Policy)).collect()).result.unwrap();
+    let publish = Transition::new(ids[0].clone(), Verb::Publish { supersede: false, insert_unphased: false });
+    cluster.entry(Command::Transition(publish)).result.unwrap();
+    let stored = |cluster: &Cluster, id: &ReleaseId| cluster.state.catalog().policies()[id].body.stages[0].gate.clone().unwrap();
+    assert_eq!(stored(&cluster, &ids[1]), gate);
+
+    cluster.raise(9);
+    // As a program sends them, and as a manifest is read.
+    for wanted in [policies.clone(), policies.map(|policy| policy.with_rules(None))] {
+        cluster.apply(wanted.map(Spec::Policy).into()).result.unwrap();
+        assert_eq!(stored(&cluster, &ids[0]), gate);
+        assert_eq!(
+            stored(&cluster, &ids[1]),
+            Gate { bake: gate.bake, ..tidegate_machine::built_in::gate(tidegate_machine::built_in::DEFAULT_BAKE) }
+        );
+    }
+}

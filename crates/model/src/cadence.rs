@@ -26,10 +26,11 @@ const GROWTH_MAX: u64 = 8;
 /// A shorter interval grows as this one does, so that one which was rounded to zero recovers.
 const INTERVAL_MIN: Span = Span::from_secs(1);
 
-/// For how long a device must run the release before a check proves it; `None` unless the current stage has an adaptive gate.
+/// For how long a device must run the release before a check proves it; `None` unless the gate of the current stage has a test.
 #[must_use]
 pub fn soak(release: &Release, policy: &Policy) -> Option<Span> {
-    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref().filter(|gate| gate.adaptive)?;
+    let gate =
+        policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref().filter(|gate| gate.sequential_test.is_some())?;
     Some(if let Exposure::Proven(proven) = pacing::current_exposure(release, policy)? { proven.soak } else { gate.bake })
 }
 
@@ -45,11 +46,10 @@ pub fn log_interval(deadline: Span) -> Span {
     Span::from_millis(deadline.as_millis() / 3)
 }
 
-/// The [`log_interval`] of a release's control group; `None` unless the gate of the current stage learns.
+/// The [`log_interval`] of a release's control group; `None` unless the gate of the current stage has a test.
 #[must_use]
 pub fn control_interval(release: &Release, policy: &Policy) -> Option<Span> {
-    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref().filter(|gate| gate.learn)?;
-    gate.deadline.map(log_interval)
+    policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref()?.test_deadline().map(log_interval)
 }
 
 /// The gaps between two checks that count as following the `advised` interval.

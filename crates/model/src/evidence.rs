@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::gate::FailedTest;
+
 /// The counts at the time of a verdict. Empty if none were recorded or no device attempted the update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evidence {
@@ -9,6 +11,8 @@ pub struct Evidence {
     pub stage: Outcomes,
     /// Counts by domain value, omitting empty cells.
     pub cells: BTreeMap<String, Outcomes>,
+    /// The test that the gate has failed. It is stored from cluster version 9 on.
+    pub failed_test: Option<FailedTest>,
 }
 
 /// Device counts by outcome.

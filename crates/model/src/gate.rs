@@ -3,12 +3,16 @@
 pub mod field;
 mod metric;
 mod query;
+mod rules;
+mod test;
 mod unavailable;
 
 use std::collections::BTreeMap;
 
 pub use self::metric::{METRICS_MAX, MetricLimit, is_metric_name};
 pub use self::query::{PrometheusQuery, Threshold};
+pub use self::rules::STORED_FIELDS;
+pub use self::test::{FailedTest, GateTest};
 pub use self::unavailable::MaxUnavailable;
 use crate::canonical::{Canonical, bitmap, encode_fields};
 use crate::invalid::Invalid;
@@ -39,14 +43,13 @@ pub struct Gate {
     pub fail_on_new_problem: bool,
     /// The tolerated and the unacceptable failure rate.
     pub sequential_test: Option<SequentialTest>,
-    /// A device that starts the update and is then silent for this long counts as failed.
+    /// A device that starts the update and is then silent for this long counts as failed. A test allows longer if the fleet is slow.
     pub deadline: Option<Span>,
-    /// Attributes for isolating failures: if a small group with one value fails, it is held and the rollout continues.
+    /// Has no effect. Policies from before cluster version 9 may have it, and it is part of their digest.
     pub isolate: Vec<String>,
     /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     pub site: Option<String>,
-    /// Account for every device: count only admitted devices as healthy, separate retried failures and stalled downloads from final
-    /// failures, test each model, and size the sample to the fleet. Needs `sequential_test` and `deadline`.
+    /// Whether a slot that stays unused goes to another device. [`Stage::with_rules`](crate::Stage::with_rules) sets it.
     pub adaptive: bool,
     /// The gate can fail, but only an operator passes the stage.
     pub manual: bool,
@@ -56,11 +59,11 @@ pub struct Gate {
     pub trust_anonymous_reports: bool,
     /// A query that must stay within its bounds. Without data, the stage neither grows nor passes.
     pub prometheus: Option<PrometheusQuery>,
-    /// An adaptive gate takes its time limits, its usual failure rate and its slices from the fleet. Its own values are the minimum.
+    /// Has no effect, but is part of the digest.
     pub learn: bool,
-    /// An adaptive gate stays on after the rollout has completed.
+    /// Whether it stays on after the rollout has completed. [`Stage::with_rules`](crate::Stage::with_rules) sets it.
     pub continuous: bool,
-    /// The limits of an adaptive gate on the numbers that devices report, by name.
+    /// The limits on the numbers that devices report, by name. They need a sequential test.
     pub metrics: BTreeMap<String, MetricLimit>,
     /// How many devices of the cohort may update at a time, from this stage on and for as long as the release is its latest.
     pub max_unavailable: Option<MaxUnavailable>,
@@ -144,7 +147,7 @@ impl Gate {
         errors.count("metrics", self.metrics.len(), 0, METRICS_MAX);
         for name in self.metrics.keys() {
             errors.rule(is_metric_name(name), "metrics", name, "must be named with 1 to 64 letters, digits and underscores");
-            errors.rule(self.adaptive, "metrics", name, "needs adaptive");
+            errors.rule(self.adaptive, "metrics", name, "needs tolerate_percent and stop_percent");
         }
         errors.into_vec()
     }

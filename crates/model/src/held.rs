@@ -32,6 +32,8 @@ named_enum! {
         Outcomes = "OUTCOMES",
         /// The checks of the devices that had already proven the release.
         ProvenContact = "PROVEN_CONTACT",
+        /// The checks of the updated devices, most of which have stopped, in a stage that admits devices without a slot.
+        Contact = "CONTACT",
         /// The gate's Prometheus query.
         Query = "QUERY",
     }

@@ -94,7 +94,7 @@ pub use failure::{Failure, FailureCause};
 pub use feature::Feature;
 pub use field::Field;
 pub use fleet_limits::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Retention};
-pub use gate::{Gate, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest, Threshold};
+pub use gate::{FailedTest, Gate, GateTest, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest, Threshold};
 pub use held::{Held, HeldCause, Signal};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};
 pub use ids::{

@@ -34,7 +34,5 @@ pub fn read<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>) -> imp
 /// The soak of a release whose current gate compares metrics.
 #[must_use]
 pub fn soak(catalog: &Catalog, release: &Release) -> Option<Span> {
-    let policy = &catalog.policies().get(&release.id)?.body;
-    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref()?;
-    cadence::soak(release, policy).filter(|soak| *soak > Span::ZERO && (gate.learn || !gate.metrics.is_empty()))
+    cadence::soak(release, &catalog.policies().get(&release.id)?.body).filter(|soak| *soak > Span::ZERO)
 }

@@ -37,7 +37,7 @@ pub fn can_have_waitlist(policy: &Policy) -> bool {
     continues_pace(policy, policy.stages.len().saturating_sub(1))
 }
 
-/// Whether the stage has an adaptive gate and a `proven` exposure.
+/// Whether the stage has a `proven` exposure, and reuses its slots.
 #[must_use]
 pub fn is_paced(stage: &Stage) -> bool {
     stage.is_adaptive() && matches!(stage.exposure, Exposure::Proven(_))

@@ -182,7 +182,7 @@ impl Stage {
         self.gate.as_ref().filter(|gate| !gate.manual)
     }
 
-    /// Whether it has an adaptive gate.
+    /// Whether its gate [reuses slots](Gate::adaptive).
     #[must_use]
     pub fn is_adaptive(&self) -> bool {
         self.gate.as_ref().is_some_and(|gate| gate.adaptive)

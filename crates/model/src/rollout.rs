@@ -257,6 +257,12 @@ impl Rollout {
         self.held().is_some_and(|held| held.is_for_silence())
     }
 
+    /// Whether its hold keeps it from all devices that have no slot.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.state == RolloutState::Active && self.held.as_ref().is_some_and(|held| held.signal == crate::held::Signal::Contact)
+    }
+
     /// True while the trigger of an active rollout has not fired at `now`.
     #[must_use]
     pub fn waits_for_trigger(&self, now: Timestamp) -> bool {

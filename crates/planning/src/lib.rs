@@ -10,6 +10,7 @@ pub mod deployment;
 pub mod diagnosis;
 pub mod diff;
 mod digests;
+pub mod findings;
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]

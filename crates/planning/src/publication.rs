@@ -27,7 +27,7 @@ enum Subject {
     Published(ReleaseId),
     Reverted(ReleaseId),
     Advanced(ReleaseId),
-    /// Its adaptive gate has no verdict yet.
+    /// Its sequential test has no verdict yet.
     Skipped(ReleaseId),
     /// The same for its last stage, unless the command adds others.
     SkippedLast(ReleaseId),
@@ -262,13 +262,13 @@ fn unpaced_resume(before: &Catalog, id: &ReleaseId) -> Option<Warning> {
 
 fn skipped_gate(before: &Catalog, release: &ReleaseId) -> Option<Subject> {
     let body = &before.releases().get(release)?.body;
-    (stage_of(before, body)?.is_adaptive() && body.rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
+    (stage_of(before, body)?.has_test() && body.rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
 }
 
-/// How many stages have not passed, if the last has an adaptive gate that would decide by itself.
+/// How many stages have not passed, if the last has a sequential test that would decide by itself.
 fn stages_to_judge(before: &Catalog, release: &ReleaseId) -> Option<usize> {
     let (rollout, stages) = (&before.releases().get(release)?.body.rollout, &before.policies().get(release)?.body.stages);
-    stages.last()?.automatic_gate().filter(|gate| gate.adaptive)?;
+    stages.last()?.automatic_gate().filter(|gate| gate.sequential_test.is_some())?;
     stages.len().checked_sub(rollout.passed.len())
 }
 

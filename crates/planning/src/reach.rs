@@ -58,7 +58,8 @@ impl Reach {
         }
         // No estimate with domains: the total does not show how many devices are in the open ones.
         let known = reach.known.filter(|known| *known > 0 && stage.domains.is_none());
-        reach.admitted = known.and_then(|known| admitted(&stage.exposure, share, known));
+        reach.admitted =
+            known.and_then(|known| admitted(&stage.exposure, share, known).or_else(|| on_roster(release, stage, known)));
         reach.admitted = reach.admitted.map(|admitted| admitted.max(u64::from(stage.tops_up_share())));
         let when = match view.next_change_at.filter(|_| release.rollout.waits_for_trigger(view.as_of)) {
             Some(at) => format!("offered from {at}"),
@@ -142,6 +143,13 @@ fn admitted(exposure: &Exposure, share: Option<Ppm>, known: u64) -> Option<u64> 
         Exposure::Tags(_) | Exposure::Proven(_) => None,
         Exposure::Ramp(_) => share.and_then(|share| u64::try_from(part(share)).ok()),
     }
+}
+
+/// The same for a `proven` exposure: its canaries, until the roster has grown beyond them.
+fn on_roster(release: &Release, stage: &Stage, known: u64) -> Option<u64> {
+    let Exposure::Proven(proven) = stage.exposure else { return None };
+    let first = if stage.reassigns_slots() { tidegate_controller::canaries(proven.first, known) } else { proven.first.into() };
+    Some(first.max(release.rollout.admitted.len() as u64).min(known))
 }
 
 fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) -> String {

@@ -238,7 +238,7 @@ mod tests {
     }
 
     fn staging(stages: &str) -> DefaultPolicy {
-        fixtures::staging(Some(stages)).adaptive(0)
+        fixtures::staging(Some(stages)).policy(0)
     }
 
     #[test]
@@ -266,7 +266,7 @@ mod tests {
     fn the_selector_applies_to_every_stage() {
         let to = ["env=prod", "mf=web", "mf = api"].map(str::to_owned);
         let staging =
-            Staging { selector: parse_selector(&to).unwrap(), ..fixtures::staging(Some("canary=1,broad=100")) }.adaptive(0);
+            Staging { selector: parse_selector(&to).unwrap(), ..fixtures::staging(Some("canary=1,broad=100")) }.policy(0);
         let plan = plan(&target(false), "1.0.0", vec![artifact("https://x/a")], Some(&staging), None).unwrap();
         let Spec::Policy(policy) = &plan.documents[2].spec else { panic!("the last one is the policy") };
         for stage in &policy.stages {

@@ -25,8 +25,8 @@ pub struct Staging {
 }
 
 impl Staging {
-    /// The policy with adaptive gates. `known_devices` matters only if [`Self::derives_sample`].
-    pub fn adaptive(&self, known_devices: u64) -> DefaultPolicy {
+    /// The policy with these changes. `known_devices` matters only if [`Self::derives_sample`].
+    pub fn policy(&self, known_devices: u64) -> DefaultPolicy {
         let gate = Gate {
             max_failure_share: self.max_failure_share,
             sequential_test: Some(sequential_test(self.max_failure_share)),

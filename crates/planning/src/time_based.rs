@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn a_feed_omits_a_release_until_its_stage_is_for_all_or_phased() {
         let effects = |policy: DefaultPolicy| keyless_effects(&[Protocol::Sparkle, Protocol::Ddi].into(), &policy.stages);
-        let staged = effects(crate::fixtures::staging(Some("canary=10,broad=100")).adaptive(0));
+        let staged = effects(crate::fixtures::staging(Some("canary=10,broad=100")).policy(0));
         assert!(matches!(&staged[..], [(_, line)] if line.ends_with("omits the release until stage broad opens")), "{staged:?}");
         assert_eq!(super::policy(Span::from_days(1), Selector::default()).map(effects), Ok(Vec::new()));
     }

@@ -76,7 +76,7 @@ pub fn was_gate_skipped(release: &Release, policy: &Policy) -> bool {
 }
 
 fn last_period(policy: &Policy) -> Option<Span> {
-    policy.stages.last().filter(|stage| stage.is_adaptive()).and_then(Stage::period)
+    policy.stages.last().filter(|stage| stage.has_test()).and_then(Stage::period)
 }
 
 impl Stragglers {
@@ -174,7 +174,7 @@ mod tests {
     /// Whether the wait goes on after each poll of 100 targets: its time, the successes, the installing devices and the causes.
     fn waits(polls: &[(u64, u64, u64, &[Cause])]) -> Vec<bool> {
         use tidegate_proto::admin::v1::{RolloutCondition, RolloutCounts};
-        let gate = "{adaptive: true, tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
+        let gate = "{tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
         let (policy, mut stragglers) = (policy(&format!("{{name: a, gate: {gate}}}")), Stragglers::default());
         let poll = |&(secs, succeeded, running, causes): &(u64, u64, u64, &[Cause])| {
             let mut rollout = RolloutSummary::default();
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_wait_that_begins_soon_after_a_skipped_gate_awaits_all_targets() {
-        let gate = "{adaptive: true, continuous: true, tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
+        let gate = "{tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
         let (policy, mut release) = (policy(&format!("{{name: a, gate: {gate}}}")), release("r1", RolloutState::Completed, None));
         let skipped_at = view(&release).as_of;
         release.rollout.stage_settled_at = Some(skipped_at);
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn a_stage_is_found_by_name_before_number() {
         let release = release("r1", RolloutState::Active, None);
-        let policy = staging(Some("2,50,100")).adaptive(0).of(release.id.clone());
+        let policy = staging(Some("2,50,100")).policy(0).of(release.id.clone());
         let view = RolloutView { policy: Some(&policy), ..view(&release) };
         let progress = |stage: &str| Until::Stage(stage.to_owned()).is_reached(&view).ok();
         assert_eq!(["1", "2"].map(progress), [Some(true); 2]);

@@ -395,6 +395,21 @@ fn the_pacing_after_the_last_gate_and_a_typed_hold_are_read() {
 }
 
 #[test]
+fn a_failed_test_and_a_hold_that_closes_a_stage_are_read() {
+    use tidegate_model::{Evidence, FailedTest, GateTest, Signal};
+    let held = Some(Held { signal: Signal::Contact, ..Held::new(HeldCause::NoReports, "lost") });
+    let rollout = |test: &GateTest| {
+        let failed_test = Some(FailedTest { test: *test, slice: Some("model corgi".to_owned()) });
+        Rollout { held: held.clone(), evidence: Evidence { failed_test, ..Evidence::default() }, ..Rollout::draft() }
+    };
+    let rollouts = Vec::from_iter(GateTest::ALL.iter().map(rollout));
+    let messages = frozen("failed-tests-v1", || rollouts.iter().map(|it| wire::Rollout::from(it).encode_to_vec()).collect());
+    let read =
+        Vec::from_iter(messages.iter().map(|bytes| Rollout::try_from(wire::Rollout::decode(bytes.as_slice()).unwrap()).unwrap()));
+    assert!(!read.is_empty() && read.iter().all(|it| rollouts.contains(it)), "{read:?}");
+}
+
+#[test]
 fn the_held_cause_of_refused_reports_is_read() {
     let held = Held::new(HeldCause::ReportsRefused, "full");
     let messages = frozen("reports-refused-v1", || vec![wire::Held::from(&held).encode_to_vec()]);

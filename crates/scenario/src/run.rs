@@ -24,7 +24,9 @@ pub fn run(scenario: &Scenario) -> Report {
         failure: None,
     };
     let mut world = World::new(scenario.start, &scenario.seed);
-    world.has_live_checks = scenario.live_checks;
+    if scenario.live_checks {
+        world.record_checks();
+    }
     let mut remembered = Remembered::new();
     let source_name = &scenario.source_name;
     // Returns false if the step failed.

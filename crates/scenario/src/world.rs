@@ -59,10 +59,15 @@ impl World {
             entries: 0,
             event_ids: 0,
             fleet_state: FleetState::default(),
-            controller: Controller::offline(),
+            controller: Controller::without_checks(),
             actions: Vec::new(),
             actions_omitted: 0,
         }
+    }
+
+    /// Makes checks evidence, as on a cluster. Call it before the first step.
+    pub(crate) fn record_checks(&mut self) {
+        (self.has_live_checks, self.controller) = (true, Controller::offline());
     }
 
     pub(crate) fn now(&self) -> Timestamp {

@@ -167,6 +167,46 @@ async fn a_failed_rollout_quotes_no_device_that_has_succeeded_since() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stopped_slice_is_a_failed_rollout() {
+    let (receiver, url) = Receiver::listen(0).await;
+    let (dir, secret) = (tempfile::tempdir().unwrap(), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
+    let file =
+        format!("allow = ['127.0.0.1']\n[[webhook]]\nid = 'a'\nurl = '{url}'\nsecret = '{secret}'\nevents = ['rollout.failed']");
+    std::fs::write(dir.path().join("webhooks.toml"), file).unwrap();
+    let node = started(dir.path(), free_port()).await;
+    let clients = Clients::to(&node).await;
+    clients.apply(product(2), "").await.unwrap();
+    let gate = types::Gate { tolerate_ppm: Some(10_000), stop_ppm: Some(100_000), bake_ms: 3_600_000, ..Default::default() };
+    let device = |number: u32| {
+        let attributes = [("model".to_owned(), if number < 35 { "akita" } else { "husky" }.to_owned())].into();
+        let state = types::DeviceState::Active.into();
+        types::document::Spec::Device(types::Device {
+            key: format!("d{number}"),
+            product: "os".to_owned(),
+            attributes,
+            state,
+            ..Default::default()
+        })
+    };
+    clients.apply((0..40).map(device).chain([gated_policy("r1", gate)]).collect(), "").await.unwrap();
+    status(&node, |_| true).await;
+    clients.publish("r1").await;
+    let event = |number: u32| InstallEvent {
+        event_id: format!("e{number}"),
+        product: "os".to_owned(),
+        device: format!("d{number}"),
+        release: Some("r1".to_owned()),
+        kind: if number < 35 { InstallEventKind::Succeeded } else { InstallEventKind::RolledBackLocally }.into(),
+        ..InstallEvent::default()
+    };
+    clients.record((0..40).map(event).collect()).await.unwrap();
+    let failed: serde_json::Value = serde_json::from_str(&receiver.received(1).await[0].1).unwrap();
+    let text = failed["data"]["text"].as_str().unwrap();
+    assert!(text.contains("for one slice only") && text.contains("5 of 5 devices with model husky failed"), "{failed}");
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn addresses_outside_the_allow_list_are_blocked() {
     let (receiver, url) = Receiver::listen(0).await;
     let (dir, port) = (tempfile::tempdir().unwrap(), free_port());

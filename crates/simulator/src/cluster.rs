@@ -43,13 +43,19 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// A cluster that publishes the release of `policy` at `now`, whatever its trigger. Without a `salt`, the seed decides it.
-    pub(crate) fn new(policy: &Policy, seed: u64, salt: Option<Salt>, now: Timestamp) -> Result<Self, SimulationError> {
+    pub(crate) fn new(
+        controller: Controller,
+        policy: &Policy,
+        seed: u64,
+        salt: Option<Salt>,
+        now: Timestamp,
+    ) -> Result<Self, SimulationError> {
         let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: true };
         let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
         let mut cluster = Self {
             state,
             fleet_state: FleetState::new(),
-            controller: Controller::offline(),
+            controller,
             product: ProductId::new("fleet").expect("a plain word is an id"),
             previous: ReleaseId::new("simulated-before").expect("letters and a dash"),
             release: policy.release.clone(),

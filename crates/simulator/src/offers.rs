@@ -33,13 +33,14 @@ impl Offer {
 pub(crate) fn by_group(cluster: &Cluster, groups: &[Group], now: Timestamp) -> Vec<Offer> {
     let view = cluster.rollout();
     let (release, rollout) = (view.release(), view.rollout());
-    let isolated = tidegate_controller::held_values(cluster.state.catalog(), &cluster.release);
+    let isolated = tidegate_machine::stopped_slices::of(cluster.state.catalog(), &cluster.release);
     let offer = |group: &Group| {
         let mut offer = Offer::default();
         if isolated.iter().any(|(name, value)| group.attributes.get(name) == Some(value)) {
             return offer;
         }
         match rollout.state {
+            RolloutState::Active if rollout.is_closed() => return Offer { below: 0, has_roster: true },
             RolloutState::Active => {}
             RolloutState::Completed => return Offer { below: EVERYBODY, has_roster: false },
             RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack => return offer,

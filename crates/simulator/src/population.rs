@@ -162,7 +162,7 @@ const POOL_DEVICES_MAX: u64 = 2_000_000;
 /// How many of the stage's devices must be known for its roster to be what it would be in the whole fleet.
 fn pool_size(stage: &Stage, slots: u64) -> u64 {
     let needed = match stage.exposure {
-        // An adaptive gate admits at most a sixth of the known devices first.
+        // A paced stage admits at most a sixth of the known devices first.
         Exposure::Proven(proven) => 6 * u64::from(proven.first),
         Exposure::Percent { share, basis: Basis::Roster } if share > Ppm::NOBODY && share < Ppm::EVERYBODY => {
             (tidegate_controller::limits::ROSTER_KEYS_MAX as u64 * 1_000_000 / u64::from(share.get())).min(POOL_DEVICES_MAX)

@@ -1,5 +1,6 @@
 //! Replays the events of a past rollout under another policy.
 
+use tidegate_controller::Controller;
 use tidegate_fleet::{Event, Sighting};
 use tidegate_model::{Policy, RolloutState, Salt, Timestamp};
 
@@ -43,7 +44,7 @@ pub fn replay(
     devices: &[Sighting],
     events: &[(Timestamp, Event)],
 ) -> Result<Replay, SimulationError> {
-    let mut cluster = Cluster::new(policy, 0, salt, published_at)?;
+    let mut cluster = Cluster::new(Controller::without_checks(), policy, 0, salt, published_at)?;
     let product = cluster.product.clone();
     for device in devices {
         cluster.fleet_state.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);

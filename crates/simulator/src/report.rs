@@ -35,7 +35,7 @@ pub struct Report {
     pub ending: Ending,
     /// The timeline, with a point per change.
     pub points: Vec<Point>,
-    /// Values of attributes that the release was held from.
+    /// The attribute and the value of each slice for which the gate has stopped the release.
     pub held: Vec<(String, String)>,
     /// What an operator had to do.
     pub manual_actions: Vec<String>,
@@ -48,6 +48,12 @@ pub struct Report {
 }
 
 impl Report {
+    /// Whether it reached all targeted devices without an operator.
+    #[must_use]
+    pub fn is_unattended(&self) -> bool {
+        self.ending == Ending::Everybody && self.manual_actions.is_empty() && self.held.is_empty()
+    }
+
     /// The rollout at its end.
     #[must_use]
     pub fn last(&self) -> &Point {

@@ -1,5 +1,6 @@
 //! One rollout from its publication to its end.
 
+use tidegate_controller::Controller;
 use tidegate_machine::stages;
 use tidegate_model::{CellState, Exposure, Held, HeldCause, Policy, RolloutState, Span, Stage, StageState, Timestamp, Verb};
 
@@ -52,7 +53,7 @@ struct Simulation<'a> {
 
 impl<'a> Simulation<'a> {
     fn new(run: &'a Run) -> Result<Self, SimulationError> {
-        let cluster = Cluster::new(&run.policy, run.seed, None, START)?;
+        let cluster = Cluster::new(Controller::offline(), &run.policy, run.seed, None, START)?;
         Ok(Self {
             run,
             devices: Devices::new(&run.fleet, &cluster, run.seed),
@@ -204,8 +205,9 @@ impl<'a> Simulation<'a> {
     }
 
     fn report(mut self, ending: Ending) -> Report {
-        let held = tidegate_controller::held_values(self.cluster.state.catalog(), &self.cluster.release);
-        let status = if ending == Ending::Everybody { Vec::new() } else { self.cluster.progress(self.now).waits };
+        let held = tidegate_machine::stopped_slices::of(self.cluster.state.catalog(), &self.cluster.release);
+        let status =
+            if ending == Ending::Everybody && held.is_empty() { Vec::new() } else { self.cluster.progress(self.now).waits };
         let Self { mut points, manual_actions, holds, now, devices, .. } = self;
         // The end is a point of its own, whether or not something changed then.
         let last = points.last().cloned().map(|last| Point { after: now.since(START), ..last });
@@ -236,19 +238,18 @@ mod tests {
     use crate::targets::Scenario;
     use crate::{Symptom, offers};
 
-    const ADAPTIVE: &str = "{bake: 1h, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
+    const TESTED: &str = "{bake: 1h, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
     const STAGES: [&str; 6] = [
-        "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: ADAPTIVE}, {name: all, gate: ADAPTIVE}",
-        "{name: few, exposure: {percent: 1}, gate: ADAPTIVE}, {name: half, exposure: {percent: 50}, gate: ADAPTIVE}, {name: all}",
+        "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: TESTED}, {name: all, gate: TESTED}",
+        "{name: few, exposure: {percent: 1}, gate: TESTED}, {name: half, exposure: {percent: 50}, gate: TESTED}, {name: all}",
         "{name: testers, exposure: {tags: [canary]}}, {name: eu, selector: {attributes: {region: [eu]}}, exposure: {count: 5}}, {name: all}",
         "{name: ramp, exposure: {ramp: {linear: {from: 5, duration: 2d}}}}, {name: all}",
         "{name: regions, domains: {key: region, values: [eu, us]}}, {name: all}",
-        "{name: all, gate: {bake: 1h, tolerate_percent: 1, stop_percent: 5, deadline: 2h, isolate: [model]}}",
+        "{name: all, gate: {bake: 1h, tolerate_percent: 1, stop_percent: 5, deadline: 2h}}",
     ];
 
     fn policy(stages: &str) -> Policy {
-        let text =
-            format!("{{kind: policy, release: r1, auto_complete: true, stages: [{}]}}", stages.replace("ADAPTIVE", ADAPTIVE));
+        let text = format!("{{kind: policy, release: r1, auto_complete: true, stages: [{}]}}", stages.replace("TESTED", TESTED));
         let documents = tidegate_manifest::parse(&[Source { name: "policy".to_owned(), text }]).unwrap();
         let Spec::Policy(policy) = documents.into_iter().next().unwrap().value.spec else { panic!("it is a policy") };
         policy
@@ -296,6 +297,10 @@ mod tests {
                 let (mut simulation, mut has_ended) = (Simulation::new(&run).unwrap(), false);
                 while !has_ended {
                     has_ended = simulation.step().unwrap().is_some();
+                    // The simulation does not model the pacing after the last gate.
+                    if simulation.cluster.rollout().rollout().late_pacing.is_some() {
+                        break;
+                    }
                     let [refused, offered] = compare_offers(&simulation);
                     counts = [counts[0] + refused, counts[1] + offered];
                 }

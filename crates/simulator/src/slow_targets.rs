@@ -113,7 +113,7 @@ impl Release {
                 vec![Figure { name: "reached_p95", value, text: format!("{value} reached"), is_missed }, named]
             }
             Self::Good | Self::Background | Self::PowerCut | Self::WarmUp => {
-                let is_finished = |report: &Report| report.ending == Ending::Everybody && report.manual_actions.is_empty();
+                let is_finished = Report::is_unattended;
                 let hours =
                     |it: &Report| if is_finished(it) { it.last().after.as_millis() as f64 / 3.6e6 } else { f64::INFINITY };
                 let value = percentile(reports.iter().map(hours), 50);

@@ -134,7 +134,7 @@ impl Measurement {
         let stopped = |min| self.rate("stopped_percent", "stopped", min, is_stopped);
         match self.scenario {
             Scenario::Good => {
-                let is_complete = |report: &Report| report.ending == Ending::Everybody && report.manual_actions.is_empty();
+                let is_complete = Report::is_unattended;
                 let bakes = |report: &Report| report.last().after.as_millis() as f64 / self.period_ms as f64;
                 let value = self.percentile(50, |report| if is_complete(report) { bakes(report) } else { f64::INFINITY });
                 let median = Figure { name: "bakes_median", value, text: format!("{value:.1} bakes"), is_missed: value > 24.0 };

@@ -7,7 +7,7 @@ use tidegate_simulator::slow_targets::Release;
 use tidegate_simulator::targets::Scenario;
 use tidegate_simulator::{Ending, Kind, RARE_MODEL, Report, Symptom, drawing, play, play_seeds};
 
-const GATE: &str = "{bake: 1h, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
+const GATE: &str = "{bake: 1h, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
 const CANARY: &str = "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}, \
     {name: all, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}";
 
@@ -58,7 +58,7 @@ fn a_good_release_completes_despite_background_failures() {
 #[test]
 fn the_status_names_a_failing_model() {
     let report = run(CANARY, Scenario::Model(Symptom::Failure), 3_000);
-    assert_eq!(report.ending, stopped());
+    assert_eq!(report.held, [("model".to_owned(), RARE_MODEL.to_owned())]);
     assert!(report.last().harmed <= 25 && report.status.iter().any(|line| line.contains(RARE_MODEL)));
 }
 
@@ -86,7 +86,7 @@ fn a_rollout_that_cannot_progress_is_reported_as_held() {
 
 #[test]
 fn an_isolated_model_is_no_longer_offered_the_release() {
-    let gate = "{tolerate_percent: 1, stop_percent: 5, deadline: 2h, isolate: [model]}";
+    let gate = "{tolerate_percent: 1, stop_percent: 5, deadline: 2h}";
     let stages = format!("{{name: proof, exposure: {{proven: {{first: 10, factor: 3, soak: 1h}}}}, gate: {gate}}}");
     let mut run = Scenario::Model(Symptom::Failure).run(&policy(&stages), 3_000, 1);
     let conditions = &mut run.fleet.conditions;
@@ -133,7 +133,7 @@ fn typical(release: Release, kind: Kind, devices: u64, has_history: bool) -> Rep
 }
 
 fn typical_with(release: Release, kind: Kind, devices: u64, has_history: bool, seed: u64) -> Report {
-    let gate = "{bake: 15m, deadline: 15m, adaptive: true, learn: true, continuous: true, tolerate_percent: 1, stop_percent: 10}";
+    let gate = "{bake: 15m, deadline: 15m, tolerate_percent: 1, stop_percent: 10}";
     let mut run = release.run(&policy(&CANARY.replace("1h", "15m").replace("GATE", gate)), kind, devices, seed);
     run.fleet.habits.has_history = has_history;
     let report = play(&run).unwrap();

@@ -189,7 +189,7 @@ fn simulate_defaults_to_the_built_in_policy() {
     assert!(code == Some(0) && good.contains("canary") && good.contains("30 of 30 devices reached, 0 harmed"), "{good}{stderr}");
 
     let (_, bad, stderr) = run(&["simulate", "--devices", "3000", "--failing", "100%:model=model-20", "--fault", "crash-loop"]);
-    assert!(bad.contains("stopped (GATE_FAILED)"), "{bad}{stderr}");
+    assert!(bad.contains("held: devices with model model-20"), "{bad}{stderr}");
     assert!(bad.lines().any(|line| line.starts_with("status: ") && line.contains("model-20")), "{bad}");
 
     let (_, json, stderr) = run(&["--output", "json", "simulate", "--failing", "100%", "--silent"]);

@@ -1,7 +1,7 @@
 //! Message bodies: a CloudEvent in JSON, or a line of text.
 
 use tidegate_check::json_writer as json;
-use tidegate_controller::status::Status;
+use tidegate_controller::status::{Cause, Status};
 use tidegate_model::withdrawal::Withdrawal;
 use tidegate_model::{Digest, Timestamp};
 use tidegate_platform::escape;
@@ -214,6 +214,9 @@ fn summary(event: RolloutEvent, status: &Status<'_>, stage: &str, last_failure: 
     }
     if let (RolloutEvent::Failed, Some(Withdrawal::Rollback { is_halted, .. })) = (event, Withdrawal::of(&release.rollout)) {
         summary.push_str(if is_halted { "; its rollback has halted" } else { "; its devices are being rolled back" });
+    }
+    if event == RolloutEvent::Failed && status.has(Cause::SliceStopped) && !release.rollout.gate_failed {
+        summary.push_str(&format!(", for one slice only. {status}"));
     }
     if let Some(held) = &status.held {
         summary.push_str(&format!("; {held}"));

@@ -3,6 +3,7 @@
 use tidegate_controller::status::Statuses;
 use tidegate_events::Page;
 use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
+use tidegate_machine::stopped_slices;
 use tidegate_model::{CatalogChange, DeviceKey, Object, ObjectRef, Release, Timestamp, stage_of};
 use tidegate_proto::admin::v1::EventFilter;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
@@ -72,16 +73,24 @@ impl Dispatcher {
         let statuses = self.events.statuses(&published.state, self.replica.now().max(published.state.log_time()));
         for batch in batches {
             for change in batch.changes.iter() {
-                let CatalogChange::Put(Object::Release(stored)) = change else { continue };
-                let release = &stored.body;
-                if webhook.product.as_deref().is_some_and(|product| product != release.product.as_str()) {
-                    continue;
-                }
-                let Some(Version { at, former }) = self.version(release, batch.config_version).await? else { continue };
-                let (before, status) = (former.as_ref().map(|former| statuses.of(former, None)), statuses.of(release, None));
-                let Some(event) = changes(before.as_ref(), &status).filter(|event| webhook.events.contains(event)) else {
-                    continue;
+                let (stored, slice_stopped_at) = match change {
+                    CatalogChange::Put(Object::Release(stored)) => (Some(stored), None),
+                    CatalogChange::Put(Object::Hold(hold)) => {
+                        let stopped = stopped_slices::release_of(&hold.body);
+                        (stopped.and_then(|id| published.state.catalog().releases().get(id)), Some(hold.body.from))
+                    }
+                    _ => continue, // No other change is an event of a rollout.
                 };
+                let is_wanted = |it: &&Release| webhook.product.as_deref().is_none_or(|product| product == it.product.as_str());
+                let Some(release) = stored.map(|stored| &stored.body).filter(is_wanted) else { continue };
+                let status = statuses.of(release, None);
+                let (event, at) = if let Some(at) = slice_stopped_at {
+                    (Some(RolloutEvent::Failed), at)
+                } else {
+                    let Some(Version { at, former }) = self.version(release, batch.config_version).await? else { continue };
+                    (changes(former.as_ref().map(|former| statuses.of(former, None)).as_ref(), &status), at)
+                };
+                let Some(event) = event.filter(|event| webhook.events.contains(event)) else { continue };
                 let last_failure = if event == RolloutEvent::Failed { self.last_failure(&statuses, release).await } else { None };
                 let stage = self.stage_of(release);
                 let (about, when) = ((&status, stage.as_str()), (batch.config_version, at));

@@ -15,7 +15,7 @@ tidegate_model::named_enum! {
         Held = "rollout.held",
         /// It is no longer held, and no other event says so.
         Continued = "rollout.continued",
-        /// The gate failed and paused the rollout.
+        /// The gate failed and paused the rollout, or stopped it for one slice.
         Failed = "rollout.failed",
         /// An operator paused it.
         Paused = "rollout.paused",

@@ -1,5 +1,8 @@
 //! `deploy` and status after an operator has skipped a gate or rolled back.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
 use serde_json::json;
 use tidegate_harness::wait;
 
@@ -64,7 +67,16 @@ async fn skipping_a_gate_names_the_failures_so_far() {
         let site = Site::start("").await;
         site.introduce(&ACTIVE).await;
         site.run(&format!("{DEPLOY} --no-wait"), 0).await;
-        site.report("d1", "failed").await;
+        let canary = wait::until("a device is offered the release", TIMEOUT, || async {
+            for device in ACTIVE {
+                if site.is_offered(device).await {
+                    return Some(device);
+                }
+            }
+            None
+        })
+        .await;
+        site.report(canary, "failed").await;
         await_status(&site, "app-2.0.0", "1 tried").await;
         assert_has(&site.run(command, 0).await.1, &["FAILURES_SKIPPED", "1 of 1 devices"]);
     }
@@ -86,4 +98,37 @@ async fn a_replay_of_the_own_policy_stops_like_the_gate() {
     })
     .await;
     assert_has(&site.run("rollout replay app-2.0.0", 0).await.0, &["in stage canary (GATE_FAILED)"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stopped_slice_needs_attention_after_the_release_has_completed() {
+    let site = Site::start("").await;
+    let devices = Vec::from_iter((0..60).map(|number| (format!("d{number}"), if number < 48 { "common" } else { "rare" })));
+    let updated = RefCell::new(BTreeSet::new());
+    let is_offered = async |device: &str, model: &str| {
+        let release = if updated.borrow().contains(device) { "app-2.0.0" } else { "app-1.0.0" };
+        let request = json!({"product": "app", "device": device, "release": release, "attributes": {"model": model}});
+        site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body["eligible"] == true
+    };
+    wait::until("the devices are known", TIMEOUT, || async {
+        for (device, model) in &devices {
+            is_offered(device, model).await;
+        }
+        (site.run("device list --known --product app", 0).await.0.matches("app-1.0.0").count() >= devices.len()).then_some(())
+    })
+    .await;
+    site.run(&format!("{DEPLOY} --stages most=99,all=100 --no-wait"), 0).await;
+    wait::until("the slice is stopped", TIMEOUT, || async {
+        for (device, model) in &devices {
+            // Failures that come before any success pause the whole rollout.
+            if is_offered(device, model).await && (*model != "rare" || updated.borrow().len() >= 40) {
+                site.report(device, if *model == "rare" { "rolled_back_locally" } else { "succeeded" }).await;
+                updated.borrow_mut().extend((*model != "rare").then(|| device.clone()));
+            }
+        }
+        site.run("rollout status app-2.0.0", 0).await.0.contains("stopped for model rare").then_some(())
+    })
+    .await;
+    site.run("rollout complete app-2.0.0 --reason urgent", 0).await;
+    assert_has(&site.run("-o json doctor", 0).await.0, &["app-2.0.0", "model rare"]);
 }

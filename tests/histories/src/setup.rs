@@ -64,7 +64,7 @@ pub fn repository(history: &History) -> Vec<Document> {
             Ring::Beta => rules,
             Ring::Mirror => format!("{rules}, follows: stable"),
             Ring::Racks => {
-                let gate = format!("{{adaptive: true, tolerate_percent: 1, stop_percent: 10, bake: {BAKE}, deadline: {BAKE}}}");
+                let gate = format!("{{tolerate_percent: 1, stop_percent: 10, bake: {BAKE}, deadline: {BAKE}}}");
                 let stage = format!("{{name: sites, domains: {{key: site, values: [a, b, c]}}, gate: {gate}}}");
                 format!("{rules}, default_policy: {{auto_complete: true, stages: [{stage}]}}")
             }

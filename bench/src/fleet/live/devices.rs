@@ -9,7 +9,7 @@ use crate::cost::documents;
 use crate::http1;
 
 /// The built-in gate, with a bake that outlasts the run.
-const GATE: &str = "{adaptive: true, tolerate_percent: 1, stop_percent: 10, bake: 24h, deadline: 24h}";
+const GATE: &str = "{tolerate_percent: 1, stop_percent: 10, bake: 24h, deadline: 24h}";
 
 /// The size of one run.
 #[derive(Clone, Copy, Debug)]

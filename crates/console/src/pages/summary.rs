@@ -39,6 +39,7 @@ pub fn label(status: &Status<'_>) -> (Tone, &'static str) {
         _ if status.has(Cause::RollbackFailed) && status.has(Cause::RollbackIncomplete) => (Tone::Bad, "Rollback stopped"),
         _ if status.has(Cause::RollbackIncomplete) => (Tone::Warn, "Rolling back"),
         _ if status.has(Cause::Failing) => (Tone::Bad, "Failing"),
+        _ if status.has_stopped_slice() => (Tone::Bad, "Slice stopped"),
         _ if status.is_offered() && status.has(Cause::FilesNotSigned) => (Tone::Warn, "Not signed"),
         (_, Cause::Superseded) => (Tone::Neutral, "Superseded"),
         (State::Withdrawn, _) => (Tone::Neutral, "Withdrawn"),

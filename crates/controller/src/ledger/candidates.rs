@@ -35,7 +35,7 @@ pub(super) struct Candidate {
 pub(super) struct Details {
     pub(super) slices: Slices,
     pub(super) traits: Traits,
-    /// Whether it has a sighting since an adaptive stage opened.
+    /// Whether it has a sighting since the stage opened.
     pub(super) is_present: bool,
     pub(super) claim: Claim,
 }

@@ -6,10 +6,9 @@ use std::num::NonZeroU32;
 use tidegate_fleet::Ending;
 use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
 use tidegate_model::Timestamp;
-use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
-use crate::adaptive::control::Counted;
-use crate::adaptive::{Habit, Membership, Scope, Standing};
+use crate::engine::control::Counted;
+use crate::engine::{Habit, Membership, Scope, Standing};
 use crate::limits::{PREVIOUS_VERSION, SLICE_VALUES_MAX, SLICED_ATTRIBUTES_MAX};
 
 /// One fact about a device.
@@ -20,17 +19,15 @@ pub(super) enum Entry {
     /// It matches the stage and was seen within the active window.
     RosterMember { is_registered: bool },
     /// It is in service, belongs to the cohort and matches the stage.
-    Member { group: Group, is_untried: bool, is_awaited: bool },
-    /// It reported an attempt while the stage was open.
-    Attempt(CountedAttempt),
-    /// Its attempt has no outcome, and it reported progress recently.
-    InProgress { group: Group },
+    Member { cell: Option<Label> },
     /// It started in a stage that has passed and had a sequential test.
     Earlier { stage: u32, ending: Option<Ending> },
-    /// It is on the roster and has been healthy for the soak.
+    /// It has crashed or restarted on the release.
+    HasCrashed,
+    /// It is on the roster and has been healthy for the soak, under a gate without a sequential test.
     Proven,
-    /// Its standing under an adaptive gate, which replaces the four entries above.
-    Standing { group: Group, slices: Slices, scope: Scope, began_in: u32, state: State, site_hour: Option<(Label, u64)> },
+    /// Its standing.
+    Standing { cell: Option<Label>, slices: Slices, scope: Scope, began_in: u32, state: State, site_hour: Option<(Label, u64)> },
     /// The same, if it got its slot from the waitlist.
     FromWaitlist(Standing),
     /// The same for one of its [`Traits`], if it is admitted.
@@ -56,9 +53,9 @@ pub(super) enum Entry {
     /// It is admitted, and has a recent crash that is no strike. See [`State::excused_by`].
     LateCrash { excused_by: Option<Label> },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
-    Blocked { group: Group, is_awaited: bool, is_admitted: bool, is_stranded: bool },
+    Blocked { cell: Option<Label>, is_awaited: bool, is_admitted: bool, is_stranded: bool },
     /// The stage admits it, and it is updating or queued for an update slot. The stage or cell does not end before it has finished.
-    Unfinished { group: Group },
+    Unfinished { cell: Option<Label> },
     /// It is an active target without an offer, and is blocked or the last stage has passed. Then also one that has yielded its slot.
     Unstarted(Slices),
     /// The same for one of its [`Traits`].
@@ -90,30 +87,7 @@ pub(super) enum Presence {
     Gone,
 }
 
-/// A device's attempt in the current stage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct CountedAttempt {
-    pub(super) group: Group,
-    pub(super) ending: Option<Ending>,
-    /// Whether it counts as failed because it missed the deadline.
-    pub(super) is_overdue: bool,
-    /// Whether the device matches the stage and started in it.
-    pub(super) is_own: bool,
-    /// Whether it has failed since the gate was last acknowledged, even if it had failed before too.
-    pub(super) is_new_failure: bool,
-    /// For a failure under a gate with `site`: the site, and the hour since 1970.
-    pub(super) site_hour: Option<(Label, u64)>,
-}
-
-/// The parts of the stage in which a device is also counted separately.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Group {
-    pub(super) cell: Option<Label>,
-    /// Its value of each attribute in the gate's `isolate`.
-    pub(super) values: [Option<Label>; ISOLATING_ATTRIBUTES_MAX],
-}
-
-/// The slices of an adaptive gate that a device belongs to.
+/// The slices that a device belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Slices {
     pub(super) model: Option<Label>,
@@ -122,7 +96,7 @@ pub(super) struct Slices {
     pub(super) is_carried: bool,
 }
 
-/// Its further slices under a gate that learns: its previous release, and attribute values. They are counted one by one, because their
+/// Its further slices: its previous release, and attribute values. They are counted one by one, because their
 /// combinations could be as many as the devices.
 pub(super) type Traits = [Option<Label>; TRAITS_MAX];
 
@@ -142,6 +116,11 @@ pub(super) struct State {
 }
 
 impl State {
+    /// A standing that no crash changes.
+    pub(super) const fn of(standing: Standing) -> Self {
+        Self { without_crashes: standing, by_crashes: None, is_crashing: false, excused_by: None, are_crashes_late: false }
+    }
+
     pub(super) fn has_crashed_once(self) -> bool {
         self.by_crashes == Some(Standing::Crashed { is_once: true })
     }
@@ -167,12 +146,6 @@ impl Slices {
     }
 }
 
-impl CountedAttempt {
-    pub(super) fn is_acknowledged_failure(self) -> bool {
-        self.ending.is_some_and(Ending::is_failure) && !self.is_new_failure
-    }
-}
-
 impl Entry {
     /// The end of the period at which a step may become due.
     pub(super) fn wakeup(self, period: Period) -> Option<Timestamp> {
@@ -191,8 +164,7 @@ impl Entry {
             | Self::AbsentInSlice(_)
             | Self::NotUpdated { .. }
             | Self::Updated { .. } => None,
-            Self::InProgress { .. }
-            | Self::Blocked { .. }
+            Self::Blocked { .. }
             | Self::Unfinished { .. }
             | Self::Unstarted(_)
             | Self::Present
@@ -202,7 +174,7 @@ impl Entry {
             Self::Registered
             | Self::RosterMember { .. }
             | Self::Member { .. }
-            | Self::Attempt(_)
+            | Self::HasCrashed
             | Self::Earlier { .. }
             | Self::Proven
             | Self::MissedSlot
@@ -279,8 +251,9 @@ impl Labels {
         label
     }
 
-    pub(super) fn attribute(&self, slice: Label) -> Option<&str> {
-        self.attributes.get(&slice).map(String::as_str)
+    /// The name and the value of a slice.
+    pub(super) fn pair(&self, slice: Label) -> Option<(&str, &str)> {
+        self.attributes.get(&slice).map(|name| (name.as_str(), &self.text(slice)[name.len() + 1..]))
     }
 
     /// Interns the slice of a version that has no release. Devices can report any number of those, so only the first get one.

@@ -1,40 +1,38 @@
 //! How one device counts for a rollout.
-//!
-//! Every event ingested while the stage is open counts towards *failing*, so a late failure stops the current stage. Only devices
-//! that match the stage and first reported in it count towards *settling and passing*.
 
-mod adaptive;
 mod control;
 mod late;
+mod offered;
+mod reported;
+mod standing;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
-use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::{Attempt, Baseline};
 use tidegate_fleet::bucket::end_of;
 use tidegate_fleet::known::Known;
 use tidegate_fleet::limits::COMPARISON_ATTRIBUTES;
-use tidegate_model::missing_files::required;
+use tidegate_machine::stopped_slices;
 use tidegate_model::withdrawal::{PATIENCE_DEFAULT, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
-    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, RolloutState, Salt,
-    Selector, Span, Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
+    Basis, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, RolloutState, Salt, Selector,
+    Span, Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
 };
 
 use super::Claim;
 use super::candidates::{Candidate, Rank};
-use super::entry::{CountedAttempt, Entry, Group, Labels, Period};
+use super::entry::{Entry, Labels, Period};
 use super::leases::Slot;
-use crate::adaptive::{End, Habit, Learned, Timing};
 use crate::contact::ContactSamples;
+use crate::engine::{End, Habit, Learned, Timing};
 use crate::fleet::Fleet;
-use crate::limits::{IN_PROGRESS_MAX, LEASE_INTERVALS};
+use crate::limits::LEASE_INTERVALS;
+use crate::quota;
 use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
-use crate::{isolation, quota};
 
 /// Everything that is known about one device and one release.
 pub(crate) struct DeviceRow<'a> {
@@ -42,6 +40,8 @@ pub(crate) struct DeviceRow<'a> {
     pub(crate) is_in_cohort: bool,
     pub(crate) targeting: Targeting,
     pub(crate) attempt: Option<&'a Attempt>,
+    /// Whether it reports on the release without [an offer](Rules::may_have_offered). Its reports count once a stage admits it.
+    pub(crate) is_stranger: bool,
     /// Whether it has a slot, or [counts as if](Rules::is_on_roster) it had.
     pub(crate) is_on_roster: bool,
     pub(crate) claim: Claim,
@@ -61,7 +61,7 @@ pub(crate) struct Rules {
     pub(super) lease_terms: (Timestamp, Span),
     /// A device that was seen after this time is present.
     present_since: Timestamp,
-    /// The time limits of an adaptive gate.
+    /// The time limits of a gate with a sequential test.
     pub(crate) timing: Option<Timing>,
     /// The devices whose checks are logged to compare how many are overdue, and how often.
     pub(super) control: Option<(ContactSamples, Span)>,
@@ -83,7 +83,9 @@ pub(crate) struct Rules {
     download_deadline: Option<Span>,
     /// Stages that have passed and had a test.
     tested: BTreeSet<u32>,
-    /// Attribute values that are held from the release.
+    /// `None` if any device may have got the release.
+    reached: Option<offered::Reached>,
+    /// The attribute values of its stopped slices.
     isolated: Vec<(String, String)>,
     silence: Option<Silence>,
     pub(crate) targets: Targets,
@@ -107,7 +109,7 @@ pub(crate) struct Rules {
     open_selectors: Vec<Selector>,
     /// Of these, the ones whose waitlist has become part of the last stage's.
     carried_selectors: Vec<Selector>,
-    /// The later releases, under an adaptive gate.
+    /// The later releases, under a sequential test.
     later: BTreeSet<ReleaseId>,
     /// Those of them whose sampled devices have their checks logged, and how often.
     logged_later: BTreeMap<ReleaseId, Span>,
@@ -122,7 +124,7 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// The rules of the rollout's current stage; `None` if the stage does not exist. They keep what was `learned`, if that still holds.
-    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, learned: Option<Learned>) -> Option<Self> {
+    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, learned: Option<Learned>, assumes_offers: bool) -> Option<Self> {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
         let Fleet { catalog, fleet_state, product, .. } = *fleet;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
@@ -130,7 +132,7 @@ impl Rules {
         let acknowledged = rollout.acknowledged_at.map(|at| (at, fleet_state.baseline(&release.id, at)));
         let learn = || fleet.habits().learned_by(&release.id).keeping_hold(learned, fleet_state, release).or_similar(learned);
         let timing = Timing::of(catalog, view, fleet_state, learn);
-        let check_interval = timing.and_then(|timing| timing.learned?.check_interval).unwrap_or_default();
+        let check_interval = timing.and_then(|timing| timing.learned.check_interval).unwrap_or_default();
         // Under `max_unavailable`, it takes a device one more check to get its offer.
         let queued = update_slots::limit_of(release, &view.policy)
             .map(|_| check_interval.max(product.check_interval().unwrap_or_default()));
@@ -175,7 +177,14 @@ impl Rules {
             is_pacing_ended: ended.is_some(),
             release: release.id.clone(),
             lease_terms: (view.opened_at().max(view.listed_at()).filter(|_| timing.is_some()).unwrap_or_default(), period),
-            present_since: view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(),
+            // A stage that has taken over a bake has settled before it opened.
+            present_since: view
+                .opened_at()
+                .into_iter()
+                .chain(rollout.stage_settled_at)
+                .min()
+                .filter(|_| timing.is_some())
+                .unwrap_or_default(),
             timing,
             control: cadence::control_interval(release, &view.policy)
                 // Otherwise its checks are not logged, and all would seem to be overdue.
@@ -194,9 +203,11 @@ impl Rules {
             active_window: product.active_window,
             acknowledged,
             deadline: limit,
-            download_deadline: deadline.and_then(|deadline| Some(download_deadline(catalog, release, deadline)?.max(limit?))),
+            download_deadline: deadline
+                .and_then(|deadline| Some(reported::download_deadline(catalog, release, deadline)?.max(limit?))),
             tested: crate::late::tests(view).map(|(index, _)| index).collect(),
-            isolated: isolation::held(catalog, &release.id),
+            isolated: stopped_slices::of(catalog, &release.id),
+            reached: offered::Reached::of(view).filter(|_| !assumes_offers),
             silence: Silence::of(product, view, check_interval),
         })
     }
@@ -212,7 +223,7 @@ impl Rules {
 
     /// The time in which a device that has a slot usually succeeds.
     pub(crate) fn pace(&self) -> Span {
-        self.timing.filter(|timing| timing.learned.is_some()).map_or(Span::ZERO, |timing| timing.deadline).max(self.period())
+        self.timing.map_or(Span::ZERO, |timing| timing.deadline).max(self.period())
     }
 
     pub(crate) fn crash_window(&self) -> Span {
@@ -220,7 +231,7 @@ impl Rules {
     }
 
     pub(crate) fn learned(&self) -> Option<Learned> {
-        self.timing?.learned
+        Some(self.timing?.learned)
     }
 
     /// Whether only a continuous gate still watches the rollout.
@@ -252,11 +263,18 @@ impl Rules {
     /// Passes each entry of the device to `emit`.
     pub(super) fn entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, mut emit: impl FnMut(Entry, Period)) {
         self.roster_entries(row, &mut emit);
+        if row.is_stranger {
+            let cell = self.cell_of(&row.known).map(|cell| labels.intern(cell));
+            if self.is_member(row) {
+                emit(Entry::Member { cell }, Period::ALWAYS);
+            }
+            return;
+        }
         self.contact_entries(row, labels, &mut emit);
         if self.is_isolated(&row.known) {
             return;
         }
-        let group = self.group_of(&row.known, labels);
+        let cell = self.cell_of(&row.known).map(|cell| labels.intern(cell));
         let is_unstarted = self.is_member(row) && !self.has_started(row);
         let while_active = || Period::until(self.inactive_at(&row.known));
         // A device that has yielded its slot needs a new offer, so the waitlist must pace it too.
@@ -269,51 +287,16 @@ impl Rules {
         if is_unstarted && row.is_blocked() {
             let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
             let (is_awaited, is_admitted) = (!self.is_left_out(row), self.admits_at_end(row));
-            emit(Entry::Blocked { group, is_awaited, is_admitted, is_stranded }, while_active());
+            emit(Entry::Blocked { cell, is_awaited, is_admitted, is_stranded }, while_active());
         } else if is_unstarted && pacing::is_paced(&self.stage) && self.is_present(row) {
             emit(Entry::Present, while_active());
         }
         if let Some(period) = self.unfinished_period(row) {
-            emit(Entry::Unfinished { group }, period);
+            emit(Entry::Unfinished { cell }, period);
         }
-        if let Some(timing) = &self.timing {
-            return self.standing_entries(timing, row, group, labels, &mut emit);
-        }
-        let attempt = row.attempt.and_then(Attempt::without_failed_downloads);
-        let attempt = attempt.as_deref();
-        let overdue_at = attempt.and_then(|attempt| self.overdue_at(attempt));
-        if self.is_member(row) {
-            let is_expected = self.admits_at_end(row) && row.attempt.is_none_or(|attempt| attempt.began_in(self.index));
-            let is_untried = is_expected && attempt.is_none_or(|attempt| !attempt.attempted(self.index));
-            let is_awaited = is_expected && attempt.is_none_or(|attempt| attempt.ending_in(self.index).is_none());
-            emit(Entry::Member { group, is_untried, is_awaited }, Period::until(overdue_at));
-            if let Some(at) = overdue_at {
-                emit(Entry::Member { group, is_untried, is_awaited: false }, Period::from(at));
-            }
-        }
-        let Some(attempt) = attempt else { return };
-        if let Some(stage) = attempt.first_in.filter(|stage| self.tested.contains(stage)) {
-            emit(Entry::Earlier { stage, ending: attempt.ending_since(self.baseline()) }, Period::ALWAYS);
-        }
-        if let Some(until) = self.in_progress_until(attempt) {
-            emit(Entry::InProgress { group }, Period::until(Some(until)));
-        }
-        if attempt.attempted(self.index) {
-            let mut counted = |ending: Option<Ending>, is_overdue| CountedAttempt {
-                group,
-                ending,
-                is_overdue,
-                is_own: attempt.began_in(self.index) && self.stage.selector.matches(&row.known),
-                is_new_failure: ending.is_some_and(Ending::is_failure) && !self.is_acknowledged(attempt, overdue_at),
-                site_hour: self
-                    .site_hour(&row.known, attempt)
-                    .filter(|_| ending.is_some_and(Ending::is_failure))
-                    .map(|(site, hour)| (labels.intern(site), hour)),
-            };
-            emit(Entry::Attempt(counted(attempt.ending_in(self.index), false)), Period::until(overdue_at));
-            if let Some(at) = overdue_at {
-                emit(Entry::Attempt(counted(Some(Ending::Failed), true)), Period::from(at));
-            }
+        match &self.timing {
+            Some(timing) => self.standing_entries(timing, row, cell, labels, &mut emit),
+            None => self.reported_entries(row, cell, labels, &mut emit),
         }
     }
 
@@ -408,7 +391,10 @@ impl Rules {
             Targeting::Excluded(mismatch) => mismatch != Mismatch::Platform && self.has_started(row),
             _ => true, // Ready or blocked.
         };
+        // A slot would make its reports count.
+        let is_suspect = row.is_stranger && row.attempt.and_then(offered::last_trouble).is_some();
         is_target
+            && !is_suspect
             && is_in_service(row)
             && (self.stage.selector.matches(&row.known) || self.is_carried(row))
             && (!(self.is_inherited(row) || row.has_bundle) || self.has_started(row))
@@ -442,54 +428,27 @@ impl Rules {
         known.seen.map(|seen| end_of(seen.at, self.active_window).plus(Span::from_millis(1)))
     }
 
-    fn group_of(&self, known: &Known<'_>, labels: &mut Labels) -> Group {
-        let mut group = Group { cell: self.cell_of(known).map(|cell| labels.intern(cell)), ..Group::default() };
-        for (label, name) in group.values.iter_mut().zip(self.gate().iter().flat_map(|gate| &gate.isolate)) {
-            *label = known.attribute(name).map(|value| labels.intern(value));
-        }
-        group
-    }
-
     fn site_hour<'a>(&self, known: &Known<'a>, attempt: &Attempt) -> Option<(&'a str, u64)> {
         let site = known.resolved_attribute(self.gate()?.site.as_deref()?)?;
         Some((site, attempt.reported_at?.since(Timestamp::from_millis(0)).as_millis() / 3_600_000))
     }
 
-    /// When an attempt in the current stage without an outcome times out.
-    fn overdue_at(&self, attempt: &Attempt) -> Option<Timestamp> {
-        let deadline = if attempt.is_downloading { self.download_deadline } else { self.deadline }?;
-        self.running_since(attempt).map(|at| end_of(at, deadline))
-    }
-
-    /// Until when an attempt without an outcome is presumed to succeed. Devices that stay silent must not dilute failures forever.
-    fn in_progress_until(&self, attempt: &Attempt) -> Option<Timestamp> {
-        let gate = self.gate().filter(|gate| gate.sequential_test.is_some() || !gate.isolate.is_empty())?;
-        let without_deadline = if gate.bake == Span::ZERO { IN_PROGRESS_MAX } else { gate.bake.min(IN_PROGRESS_MAX) };
-        self.running_since(attempt).map(|at| end_of(at, gate.deadline.unwrap_or(without_deadline)))
-    }
-
-    /// The last progress report of an attempt in the current stage that has no outcome.
-    fn running_since(&self, attempt: &Attempt) -> Option<Timestamp> {
-        attempt.reported_at.filter(|_| attempt.attempted(self.index) && attempt.ending_in(self.index).is_none())
-    }
-
-    /// Whether the last acknowledgement covers the device's latest outcome, or its timeout at `overdue_at`.
-    fn is_acknowledged(&self, attempt: &Attempt, overdue_at: Option<Timestamp>) -> bool {
-        let Some((acknowledged_at, baseline)) = self.acknowledged else { return false };
-        overdue_at.map_or_else(|| attempt.ending_since(Some(baseline)).is_none(), |at| at <= acknowledged_at)
-    }
-
     /// True if the exposure of the stage, once it has reached its end, admits the device.
     fn admits_at_end(&self, row: &DeviceRow<'_>) -> bool {
-        let position = || self.salt.map(|salt| salt.position(row.known.key.as_str()));
-        match &self.stage.exposure {
+        let has_roster = self.stage.exposure.needs_roster() || self.stage.tops_up_share();
+        let is_inherited = || matches!(self.stage.exposure, Exposure::Count(_) | Exposure::Proven(_)) && self.is_inherited(row);
+        has_roster && row.is_on_roster || self.admits_unlisted(&self.stage.exposure, &row.known) || is_inherited()
+    }
+
+    /// The same for a device that is not on the roster.
+    fn admits_unlisted(&self, exposure: &Exposure, known: &Known<'_>) -> bool {
+        let position = || self.salt.map(|salt| salt.position(known.key.as_str()));
+        match exposure {
             Exposure::All => true,
-            Exposure::Percent { share, basis: Basis::Hash } => {
-                (row.is_on_roster && self.stage.tops_up_share()) || position().is_some_and(|position| share.admits(position))
-            }
-            Exposure::Percent { share, basis: Basis::Roster } => *share == Ppm::EVERYBODY || row.is_on_roster,
-            Exposure::Count(_) | Exposure::Proven(_) => row.is_on_roster || self.is_inherited(row),
-            Exposure::Tags(any_of) => any_of.iter().any(|tag| row.known.has_tag(tag)),
+            Exposure::Percent { share, basis: Basis::Hash } => position().is_some_and(|position| share.admits(position)),
+            Exposure::Percent { share, basis: Basis::Roster } => *share == Ppm::EVERYBODY,
+            Exposure::Count(_) | Exposure::Proven(_) => false,
+            Exposure::Tags(any_of) => any_of.iter().any(|tag| known.has_tag(tag)),
             Exposure::Ramp(ramp) => {
                 let origin = Timestamp::from_millis(0);
                 ramp.admission(origin, origin.plus(ramp.length())).admits(position())
@@ -506,13 +465,4 @@ impl DeviceRow<'_> {
 
 fn is_in_service(row: &DeviceRow<'_>) -> bool {
     row.is_in_cohort && row.known.record.is_none_or(|record| record.state() == DeviceState::Active)
-}
-
-/// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does
-/// not count, because the files may have been missing; `None` while it is frozen.
-fn download_deadline(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
-    if catalog.bundles().get(&release.bundle).is_none_or(|bundle| required(&bundle.body).next().is_none()) {
-        return Some(deadline);
-    }
-    release.rollout.frozen_since.is_none().then(|| deadline.plus(release.rollout.stage_paused))
 }

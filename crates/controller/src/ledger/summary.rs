@@ -7,12 +7,12 @@ use tidegate_fleet::Ending;
 use tidegate_fleet::totals::add_outcomes;
 use tidegate_model::{Catalog, Exposure, Held, Release, RolloutState, Signal, withdrawal};
 
-use super::entry::{CountedAttempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
+use super::entry::{EarlierCrash, Entry, Label, Labels, Presence, Slices, State};
 use super::{Rules, Summary};
-use crate::adaptive::control::{Arms, Counted, Overdue};
-use crate::adaptive::{Membership, Regularity, Scope, Standing, WeakProof};
-use crate::gate_counts::{GateCounts, Tally};
-use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
+use crate::engine::control::{Arms, Counted, Overdue};
+use crate::engine::{Membership, Regularity, Scope, Standing, WeakProof};
+use crate::gate_counts::GateCounts;
+use crate::limits::{MODEL_ATTRIBUTE, PREVIOUS_RELEASE, PREVIOUS_VERSION, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
 use crate::{proven, silence};
 
@@ -24,7 +24,9 @@ pub(super) fn of(
     is_complete: bool,
 ) -> Summary {
     let mut sums = Sums { rules, labels, summary: Summary { is_complete, hold: hold(catalog, rules), ..Summary::default() } };
-    let (counted_crashes, counted_silence) = if is_complete {
+    let (counted_crashes, counted_silence) = if rules.timing.is_none() {
+        (Counted::All, Counted::All)
+    } else if is_complete {
         (sums.compare_crashes(catalog, entries.clone()), sums.compare_silence(catalog, entries.clone()))
     } else {
         (Counted::None, Counted::None)
@@ -50,17 +52,9 @@ pub(super) fn of(
                 members += devices;
                 registered_members += devices * u64::from(is_registered);
             }
-            Entry::Member { group, is_untried, is_awaited } => {
-                sums.each_value(group, |tally| tally.known += devices);
-                sums.each_target(group, |counts| {
-                    counts.known += devices;
-                    counts.all.silent += devices * u64::from(is_untried);
-                    counts.own.silent += devices * u64::from(is_untried);
-                    counts.awaited += devices * u64::from(is_awaited);
-                });
-            }
-            Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
-            Entry::Standing { group, slices, scope, began_in, state, site_hour } => {
+            Entry::Member { cell } => sums.each_target(cell, |counts| counts.known += devices),
+            Entry::HasCrashed => sums.summary.counts.stage.crashed = devices,
+            Entry::Standing { cell, slices, scope, began_in, state, site_hour } => {
                 let crashes = sums.counted_crashes_of(catalog, state);
                 let standing = weak_proof.apply(state.standing(crashes, counted_silence));
                 let may_recur = crashes == Counted::Unexcused && state.is_crashing && state.has_crashed_once();
@@ -74,13 +68,12 @@ pub(super) fn of(
                     standing.ending_with_strikes(),
                     tried,
                 );
-                sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
+                sums.standing(cell, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
             Entry::InSlice { slice, state } => {
                 let standing = weak_proof.apply(state.standing(sums.counted_crashes_of(catalog, state), counted_silence));
                 sums.summary.population.add_trait(labels.text(slice), standing, devices);
-                let attribute = labels.attribute(slice).filter(|name| !sums.summary.sliced_by.contains(*name));
-                sums.summary.sliced_by.extend(attribute.map(str::to_owned));
+                sums.name_slice(slice);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
             Entry::NotUpdated { .. }
@@ -89,10 +82,9 @@ pub(super) fn of(
             | Entry::Ahead { .. }
             | Entry::Sampled { .. }
             | Entry::FromWaitlist(_) => {}
-            Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
-            Entry::Unfinished { group } => sums.each_target(group, |counts| counts.unfinished += devices),
-            Entry::Blocked { group, is_awaited, is_admitted, is_stranded } => sums.each_target(group, |counts| {
+            Entry::Unfinished { cell } => sums.each_target(cell, |counts| counts.unfinished += devices),
+            Entry::Blocked { cell, is_awaited, is_admitted, is_stranded } => sums.each_target(cell, |counts| {
                 counts.blocked += devices;
                 counts.stranded += devices * u64::from(is_stranded);
                 counts.blocked_awaited += devices * u64::from(is_awaited);
@@ -122,12 +114,15 @@ pub(super) fn of(
     summary.roster_members = if summary.has_registered { registered_members } else { members };
     summary.barred = members - summary.roster_members;
     summary.counts.stage.is_silent = silence::is_worse(comparison.into_values());
+    if rules.timing.is_some() {
+        summary.proven = summary.population.admitted.proven;
+    }
     if let Exposure::Proven(exposure) = rules.stage.exposure
-        && !rules.stage.is_adaptive()
+        && !rules.stage.reassigns_slots()
+        && !rules.has_passed
     {
         let is_growing = proven::is_growing(exposure, summary.counts.stage.known, summary.proven);
-        let targets = std::iter::once(&mut summary.counts.stage).chain(summary.counts.cells.values_mut());
-        targets.for_each(|counts| counts.is_growing = is_growing);
+        summary.counts.targets().for_each(|(_, counts)| counts.is_growing = is_growing);
     }
     summary
 }
@@ -246,16 +241,15 @@ impl Sums<'_> {
             }
         }
         let crashes = &mut self.summary.crashes;
-        crashes.lacks_control =
-            self.rules.learned().is_some() && crashes.not_updated.devices * UPDATED_PER_CONTROL_MAX < crashes.updated.now.devices;
+        crashes.lacks_control = crashes.not_updated.devices * UPDATED_PER_CONTROL_MAX < crashes.updated.now.devices;
         match crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late) {
-            Counted::None if self.rules.learned().is_some() && crashes.is_anecdotal() => Counted::Unexcused,
+            Counted::None if crashes.is_anecdotal() => Counted::Unexcused,
             counted => counted,
         }
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let Summary { silence, contact, lost_proven, overdue_proven, baseline, hold, .. } = &mut self.summary;
+        let Summary { silence, contact, lost_proven, baseline, hold, .. } = &mut self.summary;
         let (labels, held) = (self.labels, hold.as_ref().map(|held| held.slice.as_deref()));
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
@@ -271,7 +265,7 @@ impl Sums<'_> {
                     let (slice, runs) = (slice.map(|slice| labels.text(slice)), labels.text(runs));
                     let (is_updated, is_overdue) = (runs == self.rules.release.as_str(), presence != Presence::Punctual);
                     let usual = devices * u64::from(is_usual(runs));
-                    overdue_proven.add(devices * u64::from(is_updated && slice.is_none()), is_overdue);
+                    contact.proven.add(devices * u64::from(is_updated && slice.is_none()), is_overdue);
                     if is_compared {
                         overdue.arms(slice).add(is_updated, if is_updated { devices } else { usual }, is_overdue);
                         overdue.canaries[..seniority.into()].iter_mut().for_each(|group| group.add(devices, is_overdue));
@@ -312,64 +306,39 @@ impl Sums<'_> {
         silence.counted(tolerated(self.rules), false)
     }
 
-    fn attempt(&mut self, attempt: CountedAttempt, devices: u64) {
-        self.each_value(attempt.group, |tally| {
-            tally.add(attempt.ending, devices);
-            tally.acknowledged += devices * u64::from(attempt.is_acknowledged_failure());
-        });
-        self.each_target(attempt.group, |counts| {
-            add_outcomes(&mut counts.all, attempt.ending, devices);
-            add_outcomes(&mut counts.own, attempt.ending, devices * u64::from(attempt.is_own));
-            counts.overdue += devices * u64::from(attempt.is_overdue);
-            counts.acknowledged += devices * u64::from(attempt.is_acknowledged_failure());
-        });
+    fn name_slice(&mut self, slice: Label) {
+        let (Summary { sliced_by, attribute_values, .. }, text) = (&mut self.summary, self.labels.text(slice));
+        let Some((name, value)) = self.labels.pair(slice).filter(|_| !attribute_values.contains_key(text)) else { return };
+        sliced_by.insert(name.to_owned());
+        if ![PREVIOUS_RELEASE, PREVIOUS_VERSION].contains(&name) {
+            attribute_values.insert(text.to_owned(), (name.to_owned(), value.to_owned()));
+        }
     }
 
-    /// Counts a device for the adaptive tests, and for the fixed limits beside them.
-    fn standing(&mut self, group: Group, slices: Membership<'_>, scope: Scope, standing: Standing, devices: u64) {
+    fn standing(&mut self, cell: Option<Label>, slices: Membership<'_>, scope: Scope, standing: Standing, devices: u64) {
         self.summary.population.add(scope, slices, standing, devices);
-        if let Some(cell) = group.cell {
-            self.summary
-                .cell_populations
-                .entry(self.labels.text(cell).to_owned())
-                .or_default()
-                .add(scope, slices, standing, devices);
+        if let Some(cell) = cell {
+            let population = self.summary.cell_populations.entry(self.labels.text(cell).to_owned()).or_default();
+            population.add(scope, slices, standing, devices);
         }
-        let (ending, is_own) = (standing.ending(), scope != Scope::Outside);
-        let (is_uncounted, awaited) = (standing.is_uncounted(), devices * u64::from(is_own));
-        self.each_target(group, |counts| {
-            counts.awaited += awaited * u64::from(ending.is_none());
-            counts.all.silent += awaited * u64::from(is_uncounted);
-            counts.own.silent += awaited * u64::from(is_uncounted);
-            counts.deferred += awaited * u64::from(standing == Standing::Deferred);
+        let (ending, own) = (standing.ending(), devices * u64::from(scope != Scope::Outside));
+        self.each_target(cell, |counts| {
+            counts.awaited += own * u64::from(ending.is_none());
+            counts.deferred += own * u64::from(standing == Standing::Deferred);
+            if standing.is_uncounted() {
+                counts.all.silent += own;
+                counts.own.silent += own;
+            } else {
+                add_outcomes(&mut counts.all, ending, devices);
+                add_outcomes(&mut counts.own, ending, own);
+                add_outcomes(&mut counts.with_strikes, standing.ending_with_strikes(), devices);
+                counts.acknowledged += devices * u64::from(matches!(standing, Standing::Acknowledged { .. }));
+            }
         });
-        if is_uncounted {
-            return;
-        }
-        self.each_target(group, |counts| {
-            add_outcomes(counts.with_strikes.get_or_insert_default(), standing.ending_with_strikes(), devices);
-        });
-        let (is_overdue, is_new_failure) = (standing == Standing::Silent, !matches!(standing, Standing::Acknowledged { .. }));
-        self.attempt(CountedAttempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
-        if ending.is_none() && standing != Standing::Missing {
-            self.in_progress(group, devices);
-        }
     }
 
-    fn in_progress(&mut self, group: Group, devices: u64) {
-        self.each_value(group, |tally| tally.in_progress += devices);
-        self.each_target(group, |counts| counts.in_progress += devices);
-    }
-
-    /// The stage, and the group's cell.
-    fn each_target(&mut self, group: Group, count: impl FnMut(&mut GateCounts)) {
-        self.summary.counts.each(group.cell.map(|cell| self.labels.text(cell)), count);
-    }
-
-    fn each_value(&mut self, group: Group, mut count: impl FnMut(&mut Tally)) {
-        for (name, value) in self.rules.gate().iter().flat_map(|gate| &gate.isolate).zip(group.values) {
-            let Some(value) = value else { continue };
-            count(self.summary.counts.values.entry((name.clone(), self.labels.text(value).to_owned())).or_default());
-        }
+    /// The stage, and the cell.
+    fn each_target(&mut self, cell: Option<Label>, count: impl FnMut(&mut GateCounts)) {
+        self.summary.counts.each(cell.map(|cell| self.labels.text(cell)), count);
     }
 }

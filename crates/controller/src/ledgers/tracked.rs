@@ -89,11 +89,13 @@ impl Tracked {
     ) {
         let known = device.known();
         let runs = || fleet.catalog.releases().get(known.seen?.runs.as_ref()?);
+        let claims_release = attempt.is_some() || known.seen.is_some_and(|seen| seen.runs.as_ref() == Some(&release.id));
         let row = DeviceRow {
             known,
             is_in_cohort: cohort == Some(&release.cohort),
             targeting: fleet.classify(&self.ledger.rules().targets, &known),
             attempt,
+            is_stranger: claims_release && !self.ledger.rules().may_have_offered(&known, attempt, &release.rollout),
             is_on_roster: release.rollout.admitted.contains(known.key),
             claim: Claim::None,
             is_dismissed: release.rollout.dismissed.contains(known.key),
@@ -103,7 +105,7 @@ impl Tracked {
         let claim = policy.map_or(Claim::None, |policy| self.ledger.rules().claim(&row, release, &policy.body));
         let row = DeviceRow { is_on_roster: self.ledger.rules().is_on_roster(&row), claim, ..row };
         self.ledger.apply(&row, change);
-        if !row.is_in_cohort && (row.attempt.is_some() || row.is_on_roster) {
+        if !row.is_in_cohort && (attempt.is_some() || row.is_on_roster) {
             match change {
                 Change::Add => self.outsiders.insert(known.key.clone()),
                 Change::Remove => self.outsiders.remove(known.key),

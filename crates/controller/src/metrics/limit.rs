@@ -3,7 +3,7 @@
 use tidegate_model::Gate;
 use tidegate_model::metrics::{CPU, MEMORY, RESTARTS, UNIT};
 
-/// For the agent's metrics under a gate that learns: the tolerated rise in percent, and an offset that hides changes near zero.
+/// For the agent's metrics: the tolerated rise in percent, and an offset that hides changes near zero.
 const DEFAULTS: [(&str, i32, f64); 3] = [(MEMORY, 50, 0.0), (CPU, 200, 5.0), (RESTARTS, 200, 1.0)];
 
 /// The limit on one metric.
@@ -20,7 +20,7 @@ pub(crate) struct Limit {
 impl Limit {
     /// The gate's own limits, and the default ones that they do not replace.
     pub(crate) fn all(gate: &Gate) -> Vec<Self> {
-        let defaults = DEFAULTS.into_iter().filter(|(name, ..)| gate.learn && !gate.metrics.contains_key(*name));
+        let defaults = DEFAULTS.into_iter().filter(|(name, ..)| !gate.metrics.contains_key(*name));
         let own = gate.metrics.iter().filter_map(|(name, limit)| {
             let offset = DEFAULTS.into_iter().find(|(known, ..)| known == name).map_or(0.0, |(.., offset)| offset);
             Some((name.as_str(), limit.percent()?, offset))

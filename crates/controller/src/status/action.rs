@@ -130,6 +130,7 @@ impl Status<'_> {
             | Cause::Completing
             | Cause::Completed
             | Cause::Failing
+            | Cause::SliceStopped
             | Cause::DevicesOffline
             | Cause::MetadataExpired
             | Cause::FilesNotSigned

@@ -120,8 +120,10 @@ named_enum! {
         Completing = "COMPLETING",
         /// It is completed.
         Completed = "COMPLETED",
-        /// Devices have failed since, and its gate is not continuous, so it is still offered.
+        /// Devices have failed since, and its gate has ended, so it is still offered.
         Failing = "FAILING",
+        /// Its gate has stopped it for the devices of one slice.
+        SliceStopped = "SLICE_STOPPED",
         /// Most sampled devices that have proven it have stopped checking, and no control group shows that it is the cause.
         DevicesOffline = "DEVICES_OFFLINE",
         /// The product's TUF metadata has expired, so agents that verify signatures install nothing.
@@ -224,6 +226,7 @@ impl Cause {
             | Self::Ramping
             | Self::AwaitingOutcomes
             | Self::Completing
+            | Self::SliceStopped
             | Self::DevicesOffline
             | Self::MetadataExpired
             | Self::FilesNotSigned

@@ -1,13 +1,13 @@
 //! The part of a status that only the leader's controller knows.
 
-use tidegate_model::{Held, Outcomes, Span, Stage, Timestamp};
+use tidegate_model::{Held, Outcomes, Span, Timestamp};
 
 use crate::due::Round;
 use crate::gate_counts::StageCounts;
 use crate::ledger::Ledger;
 use crate::metrics::{MetricComparison, MetricVerdict};
 use crate::rollout_view::RolloutView;
-use crate::{adaptive, held};
+use crate::{engine, held};
 
 /// The controller's current counts for the stage of one rollout.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl Counters {
         let ledger = round.reports.ledgers.get(view.release());
         let is_stranded = stage.stranded > 0 && 2 * stage.stranded >= stage.blocked;
         // The stored evidence ends at the verdict, but the devices that were installing then can still fail.
-        let has_failed = view.rollout().gate_failed && view.stage().is_some_and(Stage::is_adaptive);
+        let has_failed = view.rollout().gate_failed && view.has_test();
         let held = held::held(round.reports, view, counted, round.is_suspended(view));
         let held = held.map(|held| held.with_advice(round.catalog, view.release()));
         Self {
@@ -77,13 +77,15 @@ impl Counters {
             online: ledger.map_or(0, |ledger| ledger.summary().present),
             remaining: round.reports.slots(view).and_then(|slots| slots.remaining()),
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
-            failing_slice: ledger
+            failing_slice: round
+                .reports
+                .slots(view)
                 .filter(|_| has_failed)
-                .and_then(|ledger| adaptive::failing_slice(&ledger.tests(view.stage()?)?, &ledger.summary().population)),
+                .and_then(|slots| engine::failing_slice(&slots.observed)),
             waits: Waits {
-                offline: ledger.map(Ledger::summary).is_some_and(|it| it.overdue_proven.is_most() && !it.contact.loses_proven),
+                offline: ledger.map(Ledger::summary).is_some_and(|it| it.contact.proven.is_most() && !it.contact.loses_proven),
                 metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,
-                doubtful: view.is_running(round.now) && stage.is_growing && stage.adaptive.is_braked,
+                doubtful: view.is_running(round.now) && stage.is_growing && stage.is_braked,
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
                 waitlist: ledger.is_some_and(|ledger| ledger.rules().has_passed && ledger.dismissed(true).next().is_some()),

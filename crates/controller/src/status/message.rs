@@ -144,6 +144,12 @@ impl Status<'_> {
             ),
             Cause::WaitlistOnline => "Some of them are online.".into(),
             Cause::Failing => "Too many devices have failed since. Its gate has ended, so it is still offered.".into(),
+            Cause::SliceStopped => {
+                let why = self.catalog.holds().get(id).map_or("", |hold| &hold.body.reason);
+                format!(
+                    "Its gate has stopped it for one slice: {why}. Deploy a fix, or try the slice again with `tidegate delete hold {id}`."
+                )
+            }
             Cause::DevicesOffline => {
                 "Most devices that installed it have stopped checking; the gate cannot tell whether it is the cause.".into()
             }

@@ -137,13 +137,17 @@ fn cause_of(hold: &Hold) -> Cause {
     };
     // Some checks bypass a soft hold, so it never stops all offers.
     if !covers_all || !hold.kind.is_hard() {
-        return if hold.kind == HoldKind::Window { Cause::Window } else { Cause::DevicesHeld };
+        return match HoldOrigin::of(hold) {
+            HoldOrigin::StoppedSlice => Cause::SliceStopped,
+            _ if hold.kind == HoldKind::Window => Cause::Window,
+            _ => Cause::DevicesHeld,
+        };
     }
     match HoldOrigin::of(hold) {
         HoldOrigin::MissingFiles => Cause::FilesMissing,
         HoldOrigin::RefusedReports => Cause::ReportsRefused,
         HoldOrigin::Operator if hold.kind == HoldKind::Freeze => Cause::Frozen,
-        HoldOrigin::Operator | HoldOrigin::Isolation => Cause::OnHold,
+        HoldOrigin::Operator | HoldOrigin::StoppedSlice => Cause::OnHold,
     }
 }
 

@@ -245,7 +245,7 @@ impl Runner {
         // Nor does it know who has missed an update slot.
         let has_turns = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.max_unavailable.is_some());
         let has_own_times = |stage: &Stage| {
-            stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive()) || has_query(stage) || has_turns(stage)
+            stage.reassigns_slots() || (self.had_blocked && stage.has_test()) || has_query(stage) || has_turns(stage)
         };
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
         assert!(has_leases || commands == new.due(state, fleet_state, now), "{commands:?}");
@@ -415,6 +415,12 @@ impl Runner {
 
     pub fn release(&self, id: &str) -> &Release {
         &self.state.catalog().releases().get(id).unwrap_or_else(|| panic!("no release {id}")).body
+    }
+
+    /// The slices for which the gate has stopped the release.
+    pub fn stopped_slices(&self, id: &str) -> Vec<String> {
+        let slices = tidegate_machine::stopped_slices::of(self.state.catalog(), &release_id(id));
+        slices.into_iter().map(|(name, value)| format!("{name} {value}")).collect()
     }
 
     pub fn version(&self, id: &str) -> u64 {

@@ -3,7 +3,7 @@
 use tidegate_controller::{Controller, Lookup, is_gate_failure};
 use tidegate_fleet::FleetState;
 use tidegate_machine::State;
-use tidegate_model::{Command, ReleaseId, StepAction, Timestamp};
+use tidegate_model::{Command, ReleaseId, Spec, StepAction, Timestamp};
 
 #[derive(Clone)]
 pub struct Sliced {
@@ -38,7 +38,14 @@ impl Sliced {
             if is_early && is_gate_failure(command) {
                 // The evidence differs, and another test or cell may fail first.
                 let fails = |other: &Command| matches!(other, Command::ControllerStep(other) if other.release == step.release);
-                assert!(expected.iter().filter(|other| is_gate_failure(other)).any(fails), "{command:?}, not {expected:?}");
+                // Only all devices show that one slice explains the failures.
+                let stops_slice = |other: &Command| {
+                    other
+                        .documents()
+                        .any(|it| matches!(&it.spec, Spec::Hold(hold) if hold.release.as_ref() == Some(&step.release)))
+                };
+                let agrees = |other: &Command| is_gate_failure(other) && fails(other) || stops_slice(other);
+                assert!(expected.iter().any(agrees), "{command:?}, not {expected:?}");
                 self.early_failures += 1;
             } else {
                 // It may get a domain that a rollout which is still scanning would have taken.

@@ -45,6 +45,8 @@ pub(crate) struct ReleaseView {
     pub(crate) has_waitlist: bool,
     /// Whether all devices that wait for a slot of a later release need one of this release.
     pub(crate) is_still_paced: bool,
+    /// Whether a hold limits its stages to the roster.
+    pub(crate) is_closed: bool,
     /// Whether its stages apply although it is not the latest.
     pub(crate) is_overtaken: bool,
 }
@@ -142,6 +144,7 @@ impl ReleaseView {
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
             has_waitlist: waitlist::of(release, &policy.body).is_some(),
             needs_slots: waitlist::of(release, &policy.body).is_some() || late_pacing::is_in_force(rollout),
+            is_closed: rollout.is_closed(),
             is_still_paced: waitlist::takes_any_target(release, &policy.body),
             is_overtaken: continuous::is_overtaken(release, &policy.body),
             hash: KeyHash::of(release.id.as_str()),

@@ -85,7 +85,7 @@ impl Search {
     }
 }
 
-/// An adaptive roster gives no slot to a device under a hold, so the hold is the reason why the stage does not admit it.
+/// A roster that reuses its slots gives no slot to a device under a hold, so the hold is the reason why the stage does not admit it.
 #[cold]
 fn root_cause(context: &Context<'_, '_>, active: &Active, Node { view, .. }: &Node, failure: Failure) -> Failure {
     let stage = view.policy.body.stages.get(view.release().rollout.stage_index as usize);

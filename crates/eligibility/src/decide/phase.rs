@@ -137,6 +137,7 @@ fn exposed(
     };
     let on_roster = || has_slot(context, view);
     let is_admitted = match exposure {
+        _ if view.is_closed => on_roster(),
         Exposure::All => !(reached.carries_waitlist && is_dismissed(context, view)),
         Exposure::Percent { share: Ppm::EVERYBODY, .. } => true,
         Exposure::Percent { share: Ppm::NOBODY, .. } => false,

@@ -230,6 +230,7 @@ impl Device<'_> {
             None => return Err(denial(None)),
         };
         let admits = match exposure {
+            _ if rollout.is_closed() => on_roster(),
             Exposure::All => true,
             Exposure::Percent { share, .. } if share.get() == 1_000_000 => true,
             Exposure::Percent { share, .. } if share.get() == 0 => false,

@@ -1,11 +1,13 @@
 //! Deletes objects. References block a deletion; owned objects are deleted too.
 
-use tidegate_model::{Delete, ObjectKind, ObjectRef, RolloutState};
+use tidegate_model::{Delete, Object, ObjectKind, ObjectRef, RolloutState};
 
 use super::control::remove_fleet_limits;
-use crate::edit::Edit;
+use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::{Action, Step, step};
 use crate::rejection::{Cause, Code};
+use crate::settings::SAFE_DEFAULTS;
+use crate::stopped_slices;
 
 pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
     let name = &delete.object;
@@ -42,6 +44,12 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
             edit.remove(name);
             Ok(())
         }
+        ObjectRef::Hold(_) => {
+            refuse_if_used(edit, name)?;
+            edit.remove(name);
+            acknowledge_stopped_slice(edit, &object);
+            Ok(())
+        }
         // Every other kind.
         _ => {
             refuse_if_used(edit, name)?;
@@ -53,6 +61,19 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
             }
             Ok(())
         }
+    }
+}
+
+/// Whoever deletes the hold on a slice accepts its failures. Otherwise the gate would stop the slice again at once.
+fn acknowledge_stopped_slice(edit: &mut Edit, deleted: &Object) {
+    let Object::Hold(hold) = deleted else { return };
+    let stopped = stopped_slices::release_of(&hold.body).filter(|_| edit.settings.cluster_version >= SAFE_DEFAULTS);
+    let Some(stored) = stopped.and_then(|id| edit.release(id)) else { return };
+    // A failed gate needs an acknowledgement of its own.
+    if !stored.body.rollout.gate_failed && stored.body.rollout.state != RolloutState::RolledBack {
+        let mut release = stored.body.clone();
+        release.rollout.acknowledged_at = Some(edit.now);
+        edit.put(release, BumpRevision::Yes);
     }
 }
 

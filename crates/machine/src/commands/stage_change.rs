@@ -57,7 +57,14 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         if edit.settings.cluster_version >= EXPOSURE_RULES && !pacing::continues_pace(policy, next) && !has_ceiling {
             super::waitlist::open_previous(rollout, policy, index);
         }
+        let is_still_paced = rollout.passed.last().is_some_and(|passed| passed.exposure != Exposure::All);
+        let continues = edit.settings.cluster_version >= SAFE_DEFAULTS && is_still_paced && pacing::continues_pace(policy, next);
+        let settled_at = rollout.stage_settled_at.filter(|_| continues);
         open_stage(release, policy, next, edit.now);
+        // The same devices have baked already.
+        if settled_at.is_some() {
+            (release.rollout.stage_state, release.rollout.stage_settled_at) = (StageState::Baking, settled_at);
+        }
     } else {
         rollout.stage_state = StageState::Passed;
         if by == PassedBy::Gate {

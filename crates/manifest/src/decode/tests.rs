@@ -184,7 +184,7 @@ fn a_test_has_both_rates() {
         &gate("tolerate_percent: 5, stop_percent: 5"),
         &expect![[r#"f.yaml:1:92: policy r1: stages[0].gate.stop_percent: "5" must be more than tolerate_percent, 5"#]],
     );
-    assert!(read(&gate("tolerate_percent: 1, stop_percent: 5, deadline: 2h, isolate: [model], site: region")).is_ok());
+    assert!(read(&gate("tolerate_percent: 1, stop_percent: 5, deadline: 2h, site: region")).is_ok());
 }
 
 #[test]
@@ -199,20 +199,19 @@ fn the_bounds_of_a_query_are_numbers_however_they_are_written() {
 }
 
 #[test]
-fn gates_may_be_adaptive_or_manual() {
+fn the_rules_of_a_gate_follow_from_its_test() {
     let gate = |text: &str| format!("{{kind: policy, release: r1, stages: [{{name: all, gate: {{{text}}}}}]}}");
-    let flags = |text: &str| match &read(&gate(text)).expect("it reads")[0].value.spec {
-        Spec::Policy(policy) => policy.stages[0].gate.as_ref().map(|gate| (gate.adaptive, gate.manual)),
+    let rules = |text: &str| match &read(&gate(text)).expect("it reads")[0].value.spec {
+        Spec::Policy(policy) => {
+            policy.stages[0].gate.as_ref().map(|gate| (gate.continuous, gate.deadline.map(|it| it.to_string())))
+        }
         _ => None,
     };
-    assert_eq!(flags("adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h"), Some((true, false)));
-    assert_eq!((flags("manual: true"), flags("bake: 1h")), (Some((false, true)), Some((false, false))));
-    check_errors(
-        &gate("adaptive: true, deadline: 1h"),
-        &expect![[
-            r#"f.yaml:1:67: policy r1: stages[0].gate.adaptive: "true" needs tolerate_percent, stop_percent and deadline"#
-        ]],
-    );
+    assert_eq!(rules("tolerate_percent: 1, stop_percent: 10, deadline: 1m"), Some((true, Some("1m".to_owned()))));
+    assert_eq!(rules("tolerate_percent: 1, stop_percent: 10, bake: 2h"), Some((true, Some("2h".to_owned()))));
+    assert_eq!(rules("tolerate_percent: 1, stop_percent: 10"), Some((true, Some("15m".to_owned()))));
+    assert_eq!(rules("bake: 1h, max_failures: 3"), Some((false, None)));
+    assert!(read(&gate("continuous: false, tolerate_percent: 1, stop_percent: 10")).is_err());
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Policies and their stages.
 
 use tidegate_eligibility::spelling::Tidy as _;
+use tidegate_model::gate::STORED_FIELDS;
 use tidegate_model::gate::field::{Field, Slot};
 use tidegate_model::{
     DefaultPolicy, DomainOrder, Domains, Exposure, Gate, MaxUnavailable, MetricLimit, OnGateFail, Policy, PrometheusQuery,
@@ -92,7 +93,7 @@ fn read_stage(fields: &mut Fields<'_, '_, '_>) -> Option<Stage> {
     let exposure = fields.optional("exposure", exposure::read).unwrap_or(Exposure::All);
     let domains = fields.optional("domains", nested(read_domains));
     let gate = fields.optional("gate", nested(read_gate));
-    Some(Stage { name: name?, selector, exposure, domains, gate })
+    Some(Stage { name: name?, selector, exposure, domains, gate }.with_rules())
 }
 
 fn read_domains(fields: &mut Fields<'_, '_, '_>) -> Option<Domains> {
@@ -104,12 +105,16 @@ fn read_domains(fields: &mut Fields<'_, '_, '_>) -> Option<Domains> {
     Some(Domains { key: key?, values: values?, order, parallel, gate_each }.tidied())
 }
 
+fn written_fields(gate: &mut Gate) -> impl Iterator<Item = Field<'_>> {
+    gate.fields().filter(|field| !STORED_FIELDS.contains(&field.name))
+}
+
 fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
     let mut gate = Gate::default();
     // An empty value must not loosen the gate unnoticed. Only `allow_empty` is stricter when it is absent.
-    let names = gate.fields().map(|field| field.name).filter(|name| *name != "allow_empty");
+    let names = written_fields(&mut gate).map(|field| field.name).filter(|name| *name != "allow_empty");
     reject_empty(fields, &names.chain(["stop_percent"]).collect::<Vec<_>>());
-    for Field { name, slot, .. } in gate.fields() {
+    for Field { name, slot, .. } in written_fields(&mut gate) {
         match slot {
             Slot::Flag(value) => *value = fields.optional(name, flag).unwrap_or_default(),
             Slot::Count(value) => *value = fields.optional(name, small_number).unwrap_or_default(),
@@ -185,7 +190,7 @@ fn print_gate(gate: &Gate) -> Value {
         }
         Slot::Devices(value) => map.optional_text(name, *value),
     };
-    gate.clone().fields().filter(|field| field.slot.is_set()).fold(Map::default(), print).into_value()
+    written_fields(&mut gate.clone()).filter(|field| field.slot.is_set()).fold(Map::default(), print).into_value()
 }
 
 fn print_query(query: &PrometheusQuery) -> Value {

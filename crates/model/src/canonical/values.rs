@@ -90,12 +90,13 @@ impl Canonical for crate::Held {
     }
 }
 
-/// Empty evidence encodes as nothing, to preserve older digests. Tag 255 differs from all that can follow: a command, or another
+/// Empty evidence encodes as nothing, to preserve older digests. Tags 252 and 255 differ from all that can follow: a command, or another
 /// optional rollout field.
 impl Canonical for Evidence {
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self { stage, cells } = self;
+        let Self { stage, cells, failed_test } = self;
         later(255, (!self.is_empty()).then_some(&(stage, cells)), out);
+        later(252, failed_test.as_ref().map(|failed| (failed.test.as_str().to_owned(), &failed.slice)).as_ref(), out);
     }
 }
 

@@ -78,7 +78,7 @@ fn build(request: &Request<'_>) -> Result<DefaultPolicy, Invalid> {
         selector: environment.selector.clone(),
     };
     let known = || (cx.fleet)(&wanted.product, cohort, selector).devices;
-    Ok(staging.adaptive(if staging.derives_sample() { known() } else { 0 }))
+    Ok(staging.policy(if staging.derives_sample() { known() } else { 0 }))
 }
 
 fn inherit(request: &Request<'_>, default: &DefaultPolicy, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {

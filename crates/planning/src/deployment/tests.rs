@@ -445,6 +445,7 @@ fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
             let expected_version = cluster.catalog().releases()[&release].version;
             let by_gate = |step| Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step });
             let command = match step {
+                "settle" if cluster.catalog().releases()[&release].body.rollout.stage_settled_at.is_some() => continue,
                 "advance" => by_operator(ADVANCE),
                 "complete" => by_operator(Verb::Complete),
                 "settle" => by_gate(StepAction::Settle { domain: None }),

@@ -10,6 +10,9 @@ use super::Finding;
 pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
     let RolloutSummary { release, cause, message, .. } = rollout;
     let has = |cause| crate::status::has_cause(rollout, cause);
+    // A completed rollout names the release that has followed it.
+    let is_replaced =
+        has(Cause::Overtaken) || rollout.conditions.iter().any(|it| it.cause == Cause::Completed.as_str() && it.object.is_some());
     let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
         // These have checks of their own, and a freeze with an end is no fault.
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
@@ -26,6 +29,9 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
             format!("{release}: {message}")
         }
         _ if has(Cause::RollbackFailed) || has(Cause::Failing) => format!("{release}: {message}"),
+        (State::Running | State::Waiting | State::Completed, _) if has(Cause::SliceStopped) && !is_replaced => {
+            format!("{release}: {message}")
+        }
         // Expired metadata has a check of its own.
         (State::Running | State::Waiting | State::Completed, _) if has(Cause::FilesNotSigned) => format!("{release}: {message}"),
         _ => return None, // It progresses, or waits for an operator by design.

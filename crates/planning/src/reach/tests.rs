@@ -82,7 +82,7 @@ fn an_inserted_release_ignores_its_policy() {
 
 #[test]
 fn a_rollout_that_continues_behind_a_newer_one_keeps_its_audience() {
-    let stage = "{name: few, exposure: {count: 5}, gate: {adaptive: true, continuous: true, tolerate_percent: 1, stop_percent: 10, bake: 1h, deadline: 1h}}";
+    let stage = "{name: few, exposure: {count: 5}, gate: {tolerate_percent: 1, stop_percent: 10, bake: 1h, deadline: 1h}}";
     let mut older = status(stage, RolloutState::Active, 0, None, Some(41));
     older.release.next = Some(ReleaseId::new("r2").unwrap());
     assert!(Reach::of(&older.view()).unwrap().summary.starts_with("offered to 5 of the devices"));
@@ -98,8 +98,8 @@ fn only_admitting_all_devices_needs_confirmation() {
 }
 
 #[test]
-fn an_adaptive_stage_is_sized_to_the_fleet() {
-    let gate = "gate: {adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
+fn a_paced_stage_is_sized_to_the_fleet() {
+    let gate = "gate: {tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
     let of = |exposure: &str| summary(&format!("{{name: a, exposure: {exposure}, {gate}}}"), 0, None, Some(5));
     assert!(of("{proven: {first: 10, factor: 3, soak: 1h}}").starts_with("offered to at most 10 of the devices"));
     assert!(of("{percent: 1}").ends_with("about 1 of 5 known devices"));

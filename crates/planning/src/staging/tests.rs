@@ -4,8 +4,7 @@
 use super::*;
 use crate::fixtures::{policy, staging};
 
-const GATE: &str =
-    "bake: 15m, adaptive: true, learn: true, continuous: true, tolerate_percent: 1, stop_percent: 10, deadline: 15m";
+const GATE: &str = "bake: 15m, tolerate_percent: 1, stop_percent: 10, deadline: 15m";
 
 fn template(stages: Vec<Stage>, auto_complete: bool) -> DefaultPolicy {
     DefaultPolicy { auto_complete, ..built_in::with_stages(stages) }
@@ -21,13 +20,13 @@ fn the_built_in_policy_is_an_ordinary_manifest() {
     let paced = format!("exposure: {{proven: {{first: 10, factor: 3, soak: 15m}}}}, gate: {{{GATE}}}");
     let stages = policy(&format!("{{name: canary, {paced}}}, {{name: everybody, {paced}}}")).stages;
     assert_eq!(built_in::gated(built_in::DEFAULT_BAKE), template(stages, true));
-    assert_eq!(staging(None).adaptive(300), built_in::gated(built_in::DEFAULT_BAKE));
+    assert_eq!(staging(None).policy(300), built_in::gated(built_in::DEFAULT_BAKE));
 }
 
 #[test]
 fn explicit_stages_keep_their_shares_and_get_the_same_gate() {
     let stages = format!("{{name: few, exposure: {{percent: 2}}, gate: {{{GATE}}}}}, {{name: all, gate: {{{GATE}}}}}");
-    assert_eq!(staging(Some("few=2,all=100")).adaptive(300), template(policy(&stages).stages, true));
+    assert_eq!(staging(Some("few=2,all=100")).policy(300), template(policy(&stages).stages, true));
 }
 
 #[test]
@@ -39,7 +38,7 @@ fn the_test_tolerates_what_the_limit_allows() {
         (300_000, 300_000, 650_000),
         (1_000_000, 999_998, 999_999),
     ] {
-        for gate in gates(Staging { max_failure_share: Some(ppm(limit)), ..staging(None) }.adaptive(0)) {
+        for gate in gates(Staging { max_failure_share: Some(ppm(limit)), ..staging(None) }.policy(0)) {
             assert_eq!(gate.max_failure_share, Some(ppm(limit)));
             assert_eq!(gate.sequential_test, Some(SequentialTest { tolerate: ppm(tolerate), stop: ppm(stop) }));
         }
@@ -50,7 +49,7 @@ fn the_test_tolerates_what_the_limit_allows() {
 fn a_derived_sample_fits_its_stage() {
     let samples = |stages, min_sample, known| -> Vec<u32> {
         let staging = Staging { max_failure_share: Some(ppm(50_000)), min_sample, ..staging(stages) };
-        gates(staging.adaptive(known)).iter().map(|gate| gate.min_sample).collect()
+        gates(staging.policy(known)).iter().map(|gate| gate.min_sample).collect()
     };
     assert_eq!([0, 5, 300, 3_000].map(|known| samples(None, None, known)), [[0, 0], [1, 0], [15, 0], [20, 0]]);
     let shares = Some("1,10,100");

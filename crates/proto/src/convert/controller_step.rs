@@ -15,7 +15,8 @@ enumeration! {
         NoDevices = NoDevices, NoOffers = NoOffers, NoReports = NoReports, DownloadErrors = DownloadErrors,
         TooFewSuccesses = TooFewSuccesses, ReportsRefused = ReportsRefused,
     } unspecified Err(Problem::Missing);
-    Signal { Outcomes = Outcomes, ProvenContact = ProvenContact, Query = Query } unspecified Ok(tidegate_model::Signal::Outcomes);
+    Signal { Outcomes = Outcomes, ProvenContact = ProvenContact, Contact = Contact, Query = Query }
+        unspecified Ok(tidegate_model::Signal::Outcomes);
 }
 
 message! {

@@ -1,6 +1,6 @@
 //! The rollout part of `release.proto`.
 
-use tidegate_model::{Evidence, Lack};
+use tidegate_model::{Evidence, GateTest, Lack};
 
 use super::fields::{Field, enumeration, inner};
 use super::message::{field, message, required};
@@ -32,7 +32,8 @@ message! {
     LatePacing { since as since_ms, listed_at as listed_at_ms, is_replaced, trimmed }
     PassedStage { name, exposure = required() }
     Cell { state, opened_at as opened_at_ms, settled_at as settled_at_ms, lack }
-    Evidence { stage = Ok(Default::default()), cells }
+    Evidence { stage = Ok(Default::default()), cells, failed_test }
+    FailedTest { test, slice }
     Outcomes { attempted, succeeded, failed, rolled_back, running, silent }
 }
 
@@ -41,6 +42,11 @@ field! {
     Evidence: Option<wire::Evidence> =>
     |evidence| (!evidence.is_empty()).then(|| evidence.into()),
     |field, value| inner(field, value.unwrap_or_default())
+}
+field! {
+    GateTest: String =>
+    |test| test.as_str().to_owned(),
+    |field, name| GateTest::parse(&name).ok_or_else(|| Malformed::new(field, Problem::UnknownAlternative))
 }
 field! {
     Option<Lack>: i32 =>

@@ -15417,6 +15417,34 @@ pub struct RolloutProgress {
     /// Set while the rollout cannot progress.
     #[prost(message, optional, tag = "16")]
     pub held: ::core::option::Option<RolloutHeld>,
+    /// The tests of its gate: each for all devices, and for every domain or slice that it does not pass.
+    #[prost(message, repeated, tag = "17")]
+    pub findings: ::prost::alloc::vec::Vec<GateFinding>,
+}
+/// What one test of a gate makes of some devices.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GateFinding {
+    /// The name of the test, such as "failures" or "max_failure_percent". More may be added.
+    #[prost(string, tag = "1")]
+    pub test: ::prost::alloc::string::String,
+    /// The name of the slice, such as "model corgi"; absent for all devices of the stage or domain.
+    #[prost(string, optional, tag = "2")]
+    pub slice: ::core::option::Option<::prost::alloc::string::String>,
+    /// Absent for the whole stage.
+    #[prost(string, optional, tag = "3")]
+    pub domain: ::core::option::Option<::prost::alloc::string::String>,
+    /// The devices that the test looks for; absent if it counts none.
+    #[prost(uint64, optional, tag = "4")]
+    pub counted: ::core::option::Option<u64>,
+    /// The devices among which it looks.
+    #[prost(uint64, optional, tag = "5")]
+    pub devices: ::core::option::Option<u64>,
+    /// Its limit, for people.
+    #[prost(string, tag = "6")]
+    pub limit: ::prost::alloc::string::String,
+    /// GO, WAIT (the stage does not pass), BRAKE (nor does it grow), HOLD (and it needs attention) or STOP.
+    #[prost(string, tag = "7")]
+    pub verdict: ::prost::alloc::string::String,
 }
 /// Why an active rollout cannot progress. It continues automatically when the cause is gone.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -15427,7 +15455,7 @@ pub struct RolloutHeld {
     /// The numbers and the next command, for people.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
-    /// The evidence behind it: OUTCOMES, PROVEN_CONTACT or QUERY. More may be added.
+    /// The evidence behind it: OUTCOMES, CONTACT, PROVEN_CONTACT or QUERY. More may be added.
     #[prost(string, tag = "3")]
     pub signal: ::prost::alloc::string::String,
     /// The name of the slice to which it is confined, such as "model corgi".

@@ -246,13 +246,13 @@ pub struct Gate {
     /// A device that starts the update and is then silent for this long counts as failed.
     #[prost(uint64, optional, tag = "11")]
     pub deadline_ms: ::core::option::Option<u64>,
-    /// Attributes for isolating failures: if a small group with one value fails, it is held and the rollout continues.
+    /// Has no effect.
     #[prost(string, repeated, tag = "12")]
     pub isolate: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     #[prost(string, optional, tag = "13")]
     pub site: ::core::option::Option<::prost::alloc::string::String>,
-    /// Accounts for every device and sizes the sample to the fleet. Needs the sequential test and a deadline.
+    /// Set by the cluster: whether a slot that stays unused goes to another device.
     #[prost(bool, tag = "14")]
     pub adaptive: bool,
     /// The gate can fail, but only an operator passes the stage.
@@ -266,13 +266,13 @@ pub struct Gate {
     pub trust_anonymous_reports: bool,
     #[prost(message, optional, tag = "18")]
     pub prometheus: ::core::option::Option<PrometheusQuery>,
-    /// An adaptive gate takes its time limits, its usual failure rate and its slices from the fleet.
+    /// Has no effect.
     #[prost(bool, tag = "19")]
     pub learn: bool,
-    /// An adaptive gate stays on after the rollout has completed.
+    /// Set by the cluster: whether the gate stays on after the rollout has completed.
     #[prost(bool, tag = "20")]
     pub continuous: bool,
-    /// The changes of device metrics that fail an adaptive gate: "latency_ms=+20%", "uptime=-10%" or "restarts=ignore".
+    /// The changes of device metrics that fail a gate with a test: "latency_ms=+20%", "uptime=-10%" or "restarts=ignore".
     #[prost(string, repeated, tag = "21")]
     pub metrics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// How many devices of the cohort may update at a time: "3" or "25%".
@@ -1291,6 +1291,19 @@ pub struct Evidence {
         ::prost::alloc::string::String,
         Outcomes,
     >,
+    /// The test that the gate has failed.
+    #[prost(message, optional, tag = "3")]
+    pub failed_test: ::core::option::Option<FailedTest>,
+}
+/// The test that has stopped a rollout.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailedTest {
+    /// Its name, such as "failures" or "max_failure_percent".
+    #[prost(string, tag = "1")]
+    pub test: ::prost::alloc::string::String,
+    /// The name of the slice that has failed it, such as "model corgi".
+    #[prost(string, optional, tag = "2")]
+    pub slice: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Devices, each with one outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1518,6 +1531,8 @@ pub enum Signal {
     ProvenContact = 2,
     /// The gate's Prometheus query.
     Query = 3,
+    /// The checks of the updated devices, most of which have stopped. Only devices with a slot are offered the release.
+    Contact = 4,
 }
 impl Signal {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1530,6 +1545,7 @@ impl Signal {
             Self::Outcomes => "SIGNAL_OUTCOMES",
             Self::ProvenContact => "SIGNAL_PROVEN_CONTACT",
             Self::Query => "SIGNAL_QUERY",
+            Self::Contact => "SIGNAL_CONTACT",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1539,6 +1555,7 @@ impl Signal {
             "SIGNAL_OUTCOMES" => Some(Self::Outcomes),
             "SIGNAL_PROVEN_CONTACT" => Some(Self::ProvenContact),
             "SIGNAL_QUERY" => Some(Self::Query),
+            "SIGNAL_CONTACT" => Some(Self::Contact),
             _ => None,
         }
     }

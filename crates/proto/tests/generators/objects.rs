@@ -290,7 +290,9 @@ pub fn evidence() -> BoxedStrategy<Evidence> {
         })
     };
     let counted = (outcomes(), proptest::collection::btree_map(words(), outcomes(), FEW));
-    maybe(counted.prop_map(|(stage, cells)| Evidence { stage, cells })).prop_map(Option::unwrap_or_default).boxed()
+    maybe(counted.prop_map(|(stage, cells)| Evidence { stage, cells, failed_test: None }))
+        .prop_map(Option::unwrap_or_default)
+        .boxed()
 }
 
 pub fn release() -> BoxedStrategy<Release> {

@@ -26,6 +26,7 @@ async fn a_stopped_rollout_explains_itself_and_the_devices_that_miss_it() {
         .get("/search?q=r1")
         .await
         .expect(200, &["Stopped automatically", "E_BOOT", "100% of 1 device", "2 exposed", "stops at 1 failure"]);
+    browser.get("/rollouts/r1").await.expect(200, &["Tests of the gate", "max_failures", "fewer than 1"]);
     browser
         .get("/search?q=+d3")
         .await

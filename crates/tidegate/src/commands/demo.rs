@@ -131,7 +131,7 @@ async fn publish(client: &Client, product: &ProductId) -> Outcome<(ReleaseId, Re
     target.is_new = false;
     let stages = Some(parse_stages(STAGES).expect("they are valid"));
     let staging = Staging { stages, bake: BAKE, max_failure_share: None, min_sample: None, selector: Selector::default() };
-    let mut new = plan(&target, &format!("{next}.0.0"), Vec::new(), Some(&staging.adaptive(0)), None)?;
+    let mut new = plan(&target, &format!("{next}.0.0"), Vec::new(), Some(&staging.policy(0)), None)?;
     // The stage opens once every device has reported what it runs.
     if let Some(Document { spec: Spec::Policy(policy), .. }) = new.documents.last_mut() {
         policy.trigger = Trigger::At(time::now().plus(Span::from_secs(CHECK_INTERVAL.as_secs() + 1)));

@@ -2,8 +2,9 @@
 
 use std::cmp::Ordering;
 
+use tidegate_controller::TestVerdict;
 use tidegate_model::{CellState, Exposure, Gate, Policy, Release, RolloutState, Stage, pacing};
-use tidegate_planning::StageEnd;
+use tidegate_planning::{StageEnd, findings};
 use tidegate_proto::admin::v1::RolloutProgress;
 
 use crate::context::Context;
@@ -43,6 +44,23 @@ pub fn stages(cx: &Context<'_>, release: &Release, policy: &Policy, progress: Op
                     .note(bound.unwrap_or_default()),
             ],
         );
+    }
+    table
+}
+
+pub fn tests(progress: Option<&RolloutProgress>) -> Table {
+    let mut table = Table::new("Tests of the gate", &["Test", "Devices", "Count", "Limit", "Verdict"], "");
+    for finding in progress.iter().flat_map(|progress| &progress.findings) {
+        let tone = match TestVerdict::parse(&finding.verdict) {
+            Some(TestVerdict::Go) => Tone::Good,
+            Some(TestVerdict::Wait) | None => Tone::Info,
+            Some(TestVerdict::Brake | TestVerdict::Hold) => Tone::Warn,
+            Some(TestVerdict::Stop) => Tone::Bad,
+        };
+        let (scope, verdict) = (findings::scope(finding), Cell::state(tone, text::capitalized(&finding.verdict.to_lowercase())));
+        let count = Cell::short(findings::count(finding));
+        let cells = [Cell::text(&finding.test), Cell::text(&scope), count, Cell::text(&finding.limit), verdict];
+        table.row(format!("{} {scope}", finding.test), cells);
     }
     table
 }

@@ -8,8 +8,8 @@ use tidegate_fleet::{Seen, Skip};
 use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
 use super::{DeviceRow, Rules, is_in_service};
-use crate::adaptive::{Habit, Standing, Timing};
 use crate::contact::absent_at;
+use crate::engine::{Habit, Standing, Timing};
 use crate::ledger::entry::{EarlierCrash, Entry, Label, Labels, Period, Presence, Traits};
 use crate::limits::{CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, PREVIOUS_RELEASE, SILENCE_BUCKETS};
 use crate::metrics::Contribution;

@@ -3,6 +3,7 @@
 //! Forward references are allowed, so all objects are stored first and validated afterwards. The passes follow the precedence of
 //! error codes: expected revisions, fields and references, immutability, lifecycle, graph. The first failing pass rejects.
 
+mod gate_rules;
 mod kinds;
 mod links;
 pub(super) mod merge;
@@ -60,7 +61,7 @@ pub(super) fn execute(edit: &mut Edit, documents: &[Document]) -> Result<(), Cau
 fn write(edit: &mut Edit, documents: &[Document], origin: Origin) -> Result<(), Cause> {
     let (count, max) = (documents.len(), limits::DOCUMENTS_MAX);
     super::rule(count <= max, "documents", count, || format!("must be at most {max}"))?;
-    let documents = &*versions::normalize(edit, documents);
+    let documents = &*gate_rules::normalize(edit, versions::normalize(edit, documents));
     let items: Vec<Item<'_>> = documents
         .iter()
         .map(|document| {

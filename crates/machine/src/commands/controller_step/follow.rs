@@ -43,7 +43,7 @@ pub(super) fn follow(edit: &mut Edit, context: &StepContext, cohort: &CohortId) 
     let policy = default_policy::of_cohort(edit, &copy).map(|policy| policy.of(id.clone())).or_else(everybody);
     edit.put(copy, BumpRevision::Yes);
     if let Some(policy) = policy {
-        edit.put(policy, BumpRevision::Yes);
+        edit.put(if is_unstaged { policy } else { policy.with_rules(None) }, BumpRevision::Yes);
     }
     fire::publish_or_flag(edit, &id);
     Ok(())

@@ -113,7 +113,9 @@ fn replace_latest(
         return Ok(None);
     }
     if !supersede {
-        if !stages::can_continue_behind(&former.body, &policy.body, edit.now) {
+        let is_current = edit.settings.cluster_version >= crate::settings::SAFE_DEFAULTS;
+        let can_continue = if is_current { stages::can_continue_behind } else { stages::could_continue_behind };
+        if !can_continue(&former.body, &policy.body, edit.now) {
             return Err(graph::latest_is_constrained(request.name(), &latest));
         }
         if behind.len() < OVERTAKEN_MAX {

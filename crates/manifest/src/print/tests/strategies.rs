@@ -313,10 +313,10 @@ fn policies() -> impl Strategy<Value = Policy> {
         tidegate_model::SequentialTest { tolerate: share(tolerate), stop: share(tolerate + more) }
     });
     let deadline = (1..1_000_000_u64).prop_map(Span::from_millis);
-    let judged = (option::of(test), option::of(deadline), btree_set(words(), 0..3), option::of(words()));
+    let judged = (option::of(test), option::of(deadline), option::of(words()));
     #[allow(clippy::needless_update, reason = "gates gain fields")]
-    let gate = (0..100_000_u64, 1..100_u32, limits, 0..5_u32, any::<[bool; 4]>(), judged).prop_map(
-        |(bake, min_sample, limits, approvals, flags, (sequential_test, deadline, isolate, site))| Gate {
+    let gate = (0..100_000_u64, 1..100_u32, limits, 0..5_u32, any::<[bool; 3]>(), judged).prop_map(
+        |(bake, min_sample, limits, approvals, flags, (sequential_test, deadline, site))| Gate {
             bake: Span::from_millis(bake),
             min_sample,
             max_failure_share: limits.0,
@@ -327,10 +327,8 @@ fn policies() -> impl Strategy<Value = Policy> {
             fail_on_new_problem: flags[1],
             sequential_test,
             deadline,
-            isolate: isolate.into_iter().collect(),
             site,
-            adaptive: flags[2] && sequential_test.is_some() && deadline.is_some(),
-            manual: flags[3],
+            manual: flags[2],
             ..Gate::default()
         },
     );
@@ -345,8 +343,7 @@ fn policies() -> impl Strategy<Value = Policy> {
             stages: stages
                 .into_iter()
                 .map(|(name, (selector, exposure, domains, gate))| Stage { name, selector, exposure, domains, gate })
-                // A roster whose slots are reassigned cannot have domains.
-                .map(|stage| if stage.reassigns_slots() { Stage { domains: None, ..stage } } else { stage })
+                .map(Stage::with_rules)
                 .collect(),
             on_gate_fail,
             auto_complete: flags[0],

@@ -28,7 +28,7 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
             causes
                 .find(|cause| {
                     Cause::parse(cause).is_some_and(|cause| {
-                        matches!(cause, Cause::RollbackFailed | Cause::RollbackIncomplete | Cause::Failing)
+                        matches!(cause, Cause::RollbackFailed | Cause::RollbackIncomplete | Cause::Failing | Cause::SliceStopped)
                             || cause.is_refusal_by_agents()
                     })
                 })

@@ -12,9 +12,9 @@ use tidegate_manifest::print::{Value, view};
 use tidegate_model::{
     Attestation, CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState, StoredBody as _, Timestamp,
 };
-use tidegate_planning::plural;
 use tidegate_planning::reach::Reach;
-use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, RolloutSummary, StageProgress};
+use tidegate_planning::{findings, plural};
+use tidegate_proto::admin::v1::{CellProgress, GateFinding, RolloutCounts, RolloutProgress, RolloutSummary, StageProgress};
 use tokio::time::MissedTickBehavior;
 
 use super::render::{self, counts};
@@ -66,6 +66,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     print(output, &value, &columns);
     if output == Output::Table {
         print_details(&summary, &status);
+        status.progress.iter().for_each(print_findings);
         render::estimate(&summary).into_iter().for_each(|time| print_line(format!("estimated finish: in {time}")));
         deadline.map(describe_deadline).into_iter().for_each(print_line);
         print_crashes(client, release, &status).await;
@@ -141,6 +142,7 @@ fn progress(progress: &RolloutProgress) -> Value {
         ("admitted", number(progress.admitted)),
         ("new_codes", Value::Map(codes.collect())),
         ("waits", texts(&progress.waits)),
+        ("findings", Value::List(progress.findings.iter().map(finding).collect())),
         ("next_at", progress.next_at_ms.map_or(Value::Null, instant)),
         ("node", text(&progress.node)),
         ("stages", Value::List(progress.stages.iter().map(stage).collect())),
@@ -155,6 +157,39 @@ fn progress(progress: &RolloutProgress) -> Value {
             ]),
         ),
     ])
+}
+
+fn finding(finding: &GateFinding) -> Value {
+    map([
+        ("test", text(&finding.test)),
+        ("domain", finding.domain.as_ref().map_or(Value::Null, text)),
+        ("slice", finding.slice.as_ref().map_or(Value::Null, text)),
+        ("counted", number(finding.counted)),
+        ("devices", number(finding.devices)),
+        ("limit", text(&finding.limit)),
+        ("verdict", text(&finding.verdict)),
+    ])
+}
+
+fn print_findings(progress: &RolloutProgress) {
+    let row = |finding: &GateFinding| {
+        let (scope, count) = (findings::scope(finding), findings::count(finding));
+        let cells = [
+            ("test", &finding.test),
+            ("devices", &scope),
+            ("count", &count),
+            ("limit", &finding.limit),
+            ("verdict", &finding.verdict),
+        ];
+        map(cells.map(|(name, value)| (name, text(value))))
+    };
+    if !progress.findings.is_empty() {
+        print(
+            Output::Table,
+            &Value::List(progress.findings.iter().map(row).collect()),
+            &columns("test, devices, count, limit, verdict"),
+        );
+    }
 }
 
 fn stage(stage: &StageProgress) -> Value {

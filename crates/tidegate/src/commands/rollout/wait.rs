@@ -82,6 +82,10 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 are_devices_offline |= has_cause(&summary, Cause::DevicesOffline);
                 let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
                 if is_reached && !(until == Until::Finished && is_moving) {
+                    if has_cause(&summary, Cause::SliceStopped) && !matches!(until, Until::Stage(_)) {
+                        note_failures(client, release.as_str()).await;
+                        return Err(Failure::Refused(format!("{release} has not reached all its targets. {}", summary.message)));
+                    }
                     return Ok(Reached {
                         release: view.release.clone(),
                         policy: view.policy().into_owned(),

@@ -64,17 +64,16 @@ impl Timing {
         }
     }
 
-    /// The standing that early crashes, or a crash loop, give a device. A gate that learns allows as much time for the first as it
-    /// looks back before the update.
+    /// The standing that early crashes, or a crash loop, give a device. It allows as much time for the first as it looks back
+    /// before the update.
     pub(crate) fn after_crashes(&self, attempt: &Attempt) -> Option<Standing> {
-        let strike_window = if self.learned.is_some() { self.crash_window() } else { self.soak };
         let standing = |crashes: &[Moment]| {
             let first = crashes.first()?;
             let is_repeated = |previous: &Moment, last: &Moment| last.at <= previous.at.plus(self.configured);
             if matches!(crashes, [.., previous, last] if is_within(attempt, first, self.soak) || is_repeated(previous, last)) {
                 return Some(Standing::Failed);
             }
-            ((is_within(attempt, first, strike_window) || self.was_stopped) && attempt.healthy_since().is_some())
+            ((is_within(attempt, first, self.crash_window()) || self.was_stopped) && attempt.healthy_since().is_some())
                 .then_some(Standing::Crashed { is_once: crashes.len() == 1 })
         };
         let has_new_failure = attempt.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
@@ -83,9 +82,10 @@ impl Timing {
             .or_else(|| acknowledged().and(Some(Standing::Acknowledged { has_rolled_back: false })))
     }
 
-    /// The crashes that [`Self::after_crashes`] leaves out; `None` unless the gate learns.
+    /// The crashes that [`Self::after_crashes`] leaves out.
     pub(crate) fn late_crashes(&self, attempt: &Attempt) -> Option<LateCrashes> {
-        let (crashes, _) = (self.new_crashes(attempt), self.learned.and(attempt.healthy_since())?);
+        attempt.healthy_since()?;
+        let crashes = self.new_crashes(attempt);
         let (first, last) = crashes.first().zip(crashes.last())?;
         if matches!(self.after_crashes(attempt), Some(Standing::Crashed { .. } | Standing::Failed)) {
             return None;

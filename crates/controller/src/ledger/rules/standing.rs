@@ -1,4 +1,4 @@
-//! How one device counts for an adaptive gate.
+//! How one device counts under a gate with a sequential test.
 
 use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::Attempt;
@@ -6,10 +6,10 @@ use tidegate_fleet::bucket::end_of;
 use tidegate_model::{DeviceFacts as _, late_pacing, pacing};
 
 use super::{DeviceRow, Rules};
-use crate::adaptive::{Offer, Proof, Scope, Standing, Timing};
 use crate::contact::Contact;
+use crate::engine::{Offer, Proof, Scope, Standing, Timing};
 use crate::ledger::candidates::Details;
-use crate::ledger::entry::{Entry, Group, Labels, Period, Slices, State, Traits};
+use crate::ledger::entry::{Entry, Label, Labels, Period, Slices, State, Traits};
 use crate::ledger::leases::Slot;
 use crate::limits::MODEL_ATTRIBUTE;
 
@@ -18,7 +18,7 @@ impl Rules {
         &self,
         timing: &Timing,
         row: &DeviceRow<'_>,
-        group: Group,
+        cell: Option<Label>,
         labels: &mut Labels,
         emit: &mut impl FnMut(Entry, Period),
     ) {
@@ -28,11 +28,14 @@ impl Rules {
         }
         let is_member = self.is_member(row);
         if is_member {
-            emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);
+            emit(Entry::Member { cell }, Period::ALWAYS);
         }
         let has_moved_on = self.has_moved_on(row);
         if (is_member || row.attempt.is_some()) && !has_moved_on {
             self.crash_entries(timing, row, labels, emit);
+        }
+        if row.attempt.is_some_and(|attempt| !attempt.crashes.is_empty()) {
+            emit(Entry::HasCrashed, Period::ALWAYS);
         }
         let timeline = timing.timeline(row.attempt, self.offer(row), Contact::of(row.known.seen, &self.release));
         if is_member
@@ -74,7 +77,7 @@ impl Rules {
         let [previous, attributes @ ..] =
             if is_inside || slot.is_some() { self.traits_of(row, labels) } else { Traits::default() };
         let excused_by = (late.is_some() || by_crashes.is_some()).then(|| self.excuse(timing, row, labels)).flatten();
-        let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed();
+        let is_watched = by_crashes.is_none() && scope != Scope::Outside && !timing.is_completed();
         match (judged.filter(|_| is_watched).and_then(Attempt::healthy_since), late) {
             (Some(_), Some(late)) => emit(Entry::LateCrash { excused_by }, Period::until(Some(late.until))),
             (Some(since), None) => emit(Entry::Young, Period::until(Some(end_of(since, timing.crash_window())))),
@@ -102,7 +105,7 @@ impl Rules {
             }
             for (period, is_crashing) in (Period { from, until }).split(crashing_until) {
                 let state = State { without_crashes, by_crashes, is_crashing, excused_by, are_crashes_late: late.is_some() };
-                emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);
+                emit(Entry::Standing { cell, slices, scope, began_in, state, site_hour }, period);
                 attributes
                     .into_iter()
                     .flatten()
@@ -120,7 +123,7 @@ impl Rules {
     fn dismissal_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
         if self.is_present(row) {
             emit(Entry::MissedSlot, Period::ALWAYS);
-        } else if self.learned().is_some() && !self.has_passed {
+        } else if !self.has_passed {
             emit(Entry::Absent(self.slices_of(row, labels)), Period::ALWAYS);
             self.traits_of(row, labels).into_iter().flatten().for_each(|slice| emit(Entry::AbsentInSlice(slice), Period::ALWAYS));
         }

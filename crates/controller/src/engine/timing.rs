@@ -25,8 +25,7 @@ pub(crate) struct Timing {
     pub(super) configured: Span,
     /// See [`own_silence_limit`].
     pub(super) own_silence: Span,
-    /// `None` unless the gate learns.
-    pub(crate) learned: Option<Learned>,
+    pub(crate) learned: Learned,
     /// Whether users decide when to install the release.
     pub(super) needs_user: bool,
     /// See [`Self::may_wait`].
@@ -50,7 +49,7 @@ pub(crate) struct Timing {
 }
 
 impl Timing {
-    /// `None` unless the current stage has an adaptive gate.
+    /// `None` unless the gate of the current stage has a sequential test.
     pub(crate) fn of(
         catalog: &Catalog,
         view: &RolloutView<'_>,
@@ -58,12 +57,12 @@ impl Timing {
         learn: impl FnOnce() -> Learned,
     ) -> Option<Self> {
         let (stage, rollout) = (view.stage()?, view.rollout());
-        let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
-        let (configured, learned) = (gate.deadline?, gate.learn.then(learn));
-        let Learned { check_interval, install, .. } = learned.unwrap_or_default();
+        let gate = stage.gate.as_ref()?;
+        let (configured, learned) = (gate.test_deadline()?, learn());
+        let Learned { check_interval, install, .. } = learned;
         let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
         let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
-        let pace = Pace::of(view, gate);
+        let pace = Pace::of(view);
         let is_completed = pace == Pace::Completed;
         let timing = Self {
             soak: cadence::soak(view.release(), &view.policy)?,
@@ -82,7 +81,7 @@ impl Timing {
             acknowledged: rollout.acknowledged_at.map(|at| (at, fleet_state.baseline(&view.release().id, at))),
             continued_at: rollout
                 .stage_opened_at
-                .filter(|_| gate.learn && pacing::continues_pace(&view.policy, rollout.stage_index as usize))
+                .filter(|_| pacing::continues_pace(&view.policy, rollout.stage_index as usize))
                 .max(view.listed_at()),
             logged_since: if is_completed {
                 withdrawal::rollback_since(rollout)
@@ -99,7 +98,7 @@ impl Timing {
 
     /// Whether the evidence since has changed a limit clearly. `check_interval` is the median that the nodes have measured.
     pub(crate) fn is_outdated(&self, fleet_state: &FleetState, release: &ReleaseId, check_interval: Option<Span>) -> bool {
-        self.learned.is_some_and(|learned| learned.is_outdated_by(check_interval))
+        self.learned.is_outdated_by(check_interval)
             || self.own_silence != own_silence_limit(fleet_state, release, self.configured, self.learned)
             || self.expects_waits != self.may_wait(fleet_state, release)
     }
@@ -107,7 +106,10 @@ impl Timing {
     /// Whether a device that has begun and does not finish may be waiting for a window, a lock or its user. It hangs instead if nearly
     /// all earlier installations finished or, with few of those, if most of the release's own were prompt.
     fn may_wait(&self, fleet_state: &FleetState, release: &ReleaseId) -> bool {
-        let Some(learned) = self.learned.filter(|it| !self.needs_user && !it.leaves_unfinished()) else { return true };
+        let learned = self.learned;
+        if self.needs_user || learned.leaves_unfinished() {
+            return true;
+        }
         let own = install_time(fleet_state, release, PROMPT_PERCENTILE);
         if learned.has_rates {
             return own > Some(self.deadline);
@@ -124,7 +126,7 @@ impl Timing {
 
     /// The deadline, if earlier installations were [slow](Self::is_slow).
     pub(crate) fn slow_install(&self) -> Option<Span> {
-        self.is_slow(with_margin(self.learned?.install?)).then_some(self.deadline)
+        self.is_slow(with_margin(self.learned.install?)).then_some(self.deadline)
     }
 
     /// The time for an update. The download and the installation have a deadline each, unless their joint time is known.
@@ -136,20 +138,20 @@ impl Timing {
     /// The release's `own` installations count too, because earlier ones may be unknown or may not have waited for a window.
     pub(crate) fn slow_failures(&self, own: Option<Span>) -> Option<Span> {
         let own = own.map(with_margin).filter(|own| self.is_slow(*own));
-        let is_unreported = !self.learned?.reports_progress && self.is_slow(self.deadline);
+        let is_unreported = !self.learned.reports_progress && self.is_slow(self.deadline);
         (self.slow_install().is_some() || is_unreported || own.is_some()).then(|| self.deadline.max(own.unwrap_or_default()))
     }
 
     /// For how long devices that keep checking may wait to begin, before that holds the rollout. Without an earlier installation that
     /// they reported, they may as well have failed.
     pub(crate) fn patience(&self) -> Option<Span> {
-        self.learned.filter(|learned| learned.reports_progress)?.install?;
+        self.learned.install.filter(|_| self.learned.reports_progress)?;
         Some(self.configured.times(PATIENCE_DEADLINES).min(PATIENCE_MAX))
     }
 
     /// For how long a device with the fleet's check interval may stay away.
     pub(crate) fn usual_overdue_after(&self) -> Option<Span> {
-        Some(self.learned?.check_interval?.times(OVERDUE_INTERVALS))
+        Some(self.learned.check_interval?.times(OVERDUE_INTERVALS))
     }
 
     /// When a device is missing whose check is awaited from `soaked_at` on.
@@ -177,10 +179,9 @@ impl Timing {
     pub(super) fn silence_limits(&self, silence: Span, contact: Contact) -> (Span, Span) {
         let overdue = contact.overdue_after.or(self.usual_overdue_after()).unwrap_or_default().max(silence);
         let longest = overdue.max(silence.times(SILENT_DEADLINES_MAX));
-        match self.learned.map(|learned| learned.install) {
-            None => (overdue, overdue),
-            Some(None) => (self.own_silence.clamp(overdue, longest), longest),
-            Some(Some(install)) => {
+        match self.learned.install {
+            None => (self.own_silence.clamp(overdue, longest), longest),
+            Some(install) => {
                 let limit = with_margin(install).clamp(overdue, longest);
                 (limit, limit)
             }
@@ -189,8 +190,8 @@ impl Timing {
 }
 
 /// The `configured` deadline, or the multiple of it that the release's own installations need if there are no earlier ones to learn from.
-fn own_silence_limit(fleet_state: &FleetState, release: &ReleaseId, configured: Span, learned: Option<Learned>) -> Span {
-    let own = learned.filter(|it| it.install.is_none()).and_then(|_| install_time(fleet_state, release, INSTALL_PERCENTILE));
+fn own_silence_limit(fleet_state: &FleetState, release: &ReleaseId, configured: Span, learned: Learned) -> Span {
+    let own = install_time(fleet_state, release, INSTALL_PERCENTILE).filter(|_| learned.install.is_none());
     let needed = with_margin(own.unwrap_or_default()).as_millis().div_ceil(configured.as_millis().max(1));
     // Silence must hold the rollout before it fails the gate.
     configured.times(needed.clamp(1, SILENT_DEADLINES_MAX - 1))

@@ -62,6 +62,8 @@ pub(crate) struct ContactBaseline {
     pub(crate) overdue: Share,
     /// Healthy devices that are newer than any lost one can be. They must not outvote those.
     pub(crate) just_updated: u64,
+    /// The sampled proven devices, and those of them that are overdue.
+    pub(crate) proven: Share,
     /// Whether clearly more proven devices are overdue than devices that are not updated.
     pub(crate) loses_proven: bool,
 }
@@ -98,7 +100,7 @@ impl Arms {
 
     /// Whether the updated devices are affected at more than twice the control group's rate, and chance does not explain the difference
     /// (a likelihood-ratio test). Unlike [`Self::evidence`], this stays sharp if many devices of the control group are affected too.
-    pub(super) fn is_worse(self, tolerated: f64, false_alarms: f64) -> bool {
+    pub(crate) fn is_worse(self, tolerated: f64, false_alarms: f64) -> bool {
         let Self { updated, control } = self;
         let pooled = Share { devices: updated.devices + control.devices, affected: updated.affected + control.affected }.rate();
         updated.affected >= LOST_PROVEN_MIN

@@ -1,4 +1,4 @@
-//! When a paced stage will have proven all its targets, if every device takes the usual time.
+//! When a paced stage will pass, if every device takes the usual time.
 
 use std::collections::BTreeMap;
 
@@ -39,10 +39,14 @@ pub(super) struct Growth {
     pub(super) slots: u64,
     pub(super) factor: u32,
     pub(super) targets: u64,
+    /// The proven devices that it needs to pass.
+    pub(super) needed: u64,
+    /// What is left of its bake, which begins once all targets have a slot.
+    pub(super) bake: Span,
 }
 
 impl Growth {
-    /// The time until the last proof; `None` if no device can earn the slots that are lacking. `soaking` has the time since their
+    /// The time until it passes; `None` if no device can earn the slots that are lacking. `soaking` has the time since their
     /// success, and the number of devices.
     pub(super) fn duration(&self, pace: Pace, admitted: &Census, soaking: impl Iterator<Item = (Span, u64)>) -> Option<Span> {
         let step = pace.generation().as_millis().div_ceil(STEPS).max(1);
@@ -54,14 +58,19 @@ impl Growth {
         for (millis, devices) in soaking.chain(others).filter(|(_, devices)| *devices > 0) {
             *proofs.entry(millis.div_ceil(step)).or_default() += devices;
         }
-        let mut slots = self.slots;
-        while slots < self.targets {
-            let (at, devices) = proofs.pop_first().filter(|_| self.factor > 0)?;
-            let earned = devices * u64::from(self.factor);
-            *proofs.entry(at + STEPS).or_default() += earned;
-            slots += earned;
+        let (mut slots, mut proven, mut full_at, mut proven_at) = (self.slots, admitted.proven, 0, 0);
+        while let Some((at, devices)) = proofs.pop_first() {
+            if proven < self.needed {
+                (proven, proven_at) = (proven + devices, at);
+            }
+            let earned = (devices * u64::from(self.factor)).min(self.targets.saturating_sub(slots));
+            if earned > 0 {
+                *proofs.entry(at + STEPS).or_default() += earned;
+                (slots, full_at) = (slots + earned, at);
+            }
         }
-        Some(Span::from_millis(step).times(proofs.pop_last().map_or(0, |(at, _)| at)))
+        let [full_after, proven_after] = [full_at, proven_at].map(|steps| Span::from_millis(step).times(steps));
+        (slots >= self.targets).then(|| proven_after.max(full_after.plus(self.bake)))
     }
 }
 

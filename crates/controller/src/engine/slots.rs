@@ -1,4 +1,4 @@
-//! The roster of an adaptive stage: how many slots it has, and who gets them.
+//! The roster of a stage with a sequential test: how many slots it has, and who gets them.
 //!
 //! The harm of a release that breaks every device, or every device of one model, is bounded without statistics: only proven devices
 //! earn more slots. The stage passes only when these slots would suffice for all targets that it can expect, including blocked ones.
@@ -10,11 +10,10 @@ use tidegate_fleet::FleetState;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
-use super::assessment::Outlook;
 use super::forecast::{Growth, Pace};
 use super::learned::install_time;
 use super::slice_set::SliceSet;
-use super::{Census, Membership, Overtaken, Population, Tests};
+use super::{Census, Membership, Observed, Outlook, Overtaken, Population, TestVerdict, Tests};
 use crate::batch;
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
@@ -25,7 +24,7 @@ use crate::limits::{
 };
 use crate::rollout_view::RolloutView;
 
-/// The admissions of an adaptive stage at one instant.
+/// The admissions of a stage at one instant.
 pub(crate) struct Slots<'a> {
     catalog: &'a Catalog,
     pub(super) view: &'a RolloutView<'a>,
@@ -33,6 +32,8 @@ pub(crate) struct Slots<'a> {
     pub(super) ledger: &'a Ledger,
     pub(super) population: &'a Population,
     pub(super) tests: Tests,
+    /// The population, as if more devices will be admitted.
+    pub(crate) observed: Observed<'a>,
     overtaken: Overtaken<'a>,
     /// See [`Timing::slow_failures`](super::Timing::slow_failures).
     slow_failures: Option<Span>,
@@ -42,7 +43,7 @@ pub(crate) struct Slots<'a> {
 }
 
 impl<'a> Slots<'a> {
-    /// `None` unless the current stage has an adaptive gate.
+    /// `None` unless the gate of the current stage has a sequential test.
     pub(crate) fn of(
         catalog: &'a Catalog,
         fleet_state: &FleetState,
@@ -54,11 +55,12 @@ impl<'a> Slots<'a> {
         let (population, overtaken) = (&ledger.summary().population, ledgers.overtaken_by(view.release()));
         let own_install = install_time(fleet_state, &view.release().id, INSTALL_PERCENTILE);
         let (tests, slow_failures) = (ledger.tests(stage)?, ledger.rules().timing?.slow_failures(own_install));
-        Some(Self { catalog, view, stage, ledger, population, tests, overtaken, slow_failures, own_install, now })
+        let observed = Observed::new(tests, population, Outlook::default());
+        Some(Self { catalog, view, stage, ledger, population, tests, observed, overtaken, slow_failures, own_install, now })
     }
 
-    /// The change of the roster that is due, if any.
-    pub(crate) fn step(&self) -> Option<StepAction> {
+    /// The change of the roster that is due, if any. `counts` are those of the stage.
+    pub(crate) fn step(&self, counts: &GateCounts) -> Option<StepAction> {
         // Their offer was recorded after they lost their slot. They need it back to retry.
         let returning = self.ledger.leases.queue(Slot::Returning).map(|(_, key)| key).filter(|key| self.may_rejoin(key));
         let returning = batch::keys(returning);
@@ -69,27 +71,42 @@ impl<'a> Slots<'a> {
         if !expired.is_empty() {
             return Some(StepAction::Dismiss(expired));
         }
-        Some(batch::keys(&self.joining())).filter(|devices| !devices.is_empty()).map(|devices| self.admit(devices))
+        Some(batch::keys(&self.joining(self.is_braked(counts))))
+            .filter(|devices| !devices.is_empty())
+            .map(|devices| self.admit(devices))
     }
 
-    /// Completes the counts of the stage, or of one of its cells.
-    pub(crate) fn assess(&self, domain: Option<&str>, population: &Population, is_stuck: bool, counts: &mut GateCounts) {
-        let admitted = &population.admitted;
+    /// Completes the counts of the stage, or of one of its cells. Returns what its tests observe.
+    pub(crate) fn assess<'p>(
+        &self,
+        domain: Option<&str>,
+        population: &'p Population,
+        is_stuck: bool,
+        counts: &mut GateCounts,
+    ) -> Observed<'p> {
+        let Population { admitted, current, .. } = population;
         let needs_blocked = if self.allowance().is_some() {
             // Whether the devices with a running lease are absent is not known yet.
             let leased = admitted.waiting.saturating_sub(counts.blocked_admitted) * u64::from(self.has_lease());
             counts.blocked_awaited > 0 && (!self.covers_targets(leased) || self.would_open_blocked_slice())
                 || admitted.started() == 0 && 2 * counts.blocked > counts.known
         } else {
-            self.tests.needs_blocked(population, counts.blocked_admitted) || counts.blocked == counts.known.max(1)
+            // The proof of earlier stages has been spent on opening this one.
+            counts.blocked_admitted > admitted.started() && !self.tests.failures.pass(current.failed, current.proven)
+                || counts.blocked == counts.known.max(1)
         };
         let is_idle = admitted.pending() == 0 && (admitted.started() == 0 || admitted.proven > 0) && !self.is_growing();
         counts.awaits_blocked = needs_blocked && is_idle;
-        counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
-        counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked, is_stuck));
-        if self.is_cut_off() {
-            (counts.adaptive.is_stalled, counts.adaptive.is_waiting) = (true, false);
-        }
+        counts.is_growing |= needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
+        let observed = Observed::new(
+            self.tests,
+            population,
+            Outlook { is_grown: !counts.is_growing, is_stuck, ..self.outlook(domain, needs_blocked) },
+        );
+        counts.census = *admitted;
+        counts.mostly_waits = observed.mostly_waits();
+        counts.looks_bad = self.tests.looks_worse(admitted) || self.tests.is_doubtful(admitted, admitted.failed_late);
+        observed
     }
 
     /// Whether its lost canaries keep all remaining devices from a stacked release. The brakes do not count, because they end by themselves.
@@ -108,19 +125,20 @@ impl<'a> Slots<'a> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         let targets = self.ledger.summary().roster_members.min(ROSTER_KEYS_MAX as u64);
         let (pace, admitted) = (self.pace()?, &self.population.admitted);
-        let mut bakes = self.view.policy.stages.iter().map(|stage| stage.gate.as_ref().map_or(Span::ZERO, |gate| gate.bake));
-        let own_bake = bakes.nth(self.view.rollout().stage_index as usize)?;
+        let (policy, own_bake) = (&self.view.policy, self.stage.gate.as_ref()?.bake);
+        let later = policy.stages.iter().enumerate().skip(self.view.rollout().stage_index as usize + 1);
+        let bakes =
+            later.filter(|(index, _)| !pacing::continues_pace(policy, *index)).filter_map(|(_, it)| Some(it.gate.as_ref()?.bake));
         let own_bake = self.view.rollout().bake_ends_at(None, own_bake).map_or(own_bake, |end| end.since(self.now));
         let left = targets.saturating_sub(admitted.started());
         let serial = self.max_unavailable().map(|limit| pace.serial_update().times(left.div_ceil(limit)));
         let soaking = self.ledger.ages.of_last(admitted.soaking, self.now);
-        let growth = Growth { slots: self.allowance()?, factor: proven.factor, targets }.duration(pace, admitted, soaking)?;
-        // The stage bakes while it grows.
-        let remaining = bakes.fold(growth.max(serial.unwrap_or_default()).max(own_bake), Span::plus);
+        let needed = self.tests.failures.healthy_to_pass(admitted.failed).max(targets.div_ceil(2));
+        let growth = Growth { slots: self.allowance()?, factor: proven.factor, targets, needed, bake: own_bake };
+        let remaining = bakes.fold(growth.duration(pace, admitted, soaking)?.max(serial.unwrap_or_default()), Span::plus);
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
     }
 
-    /// `None` unless the gate learns.
     fn pace(&self) -> Option<Pace> {
         let (learned, soak) = (self.ledger.rules().learned()?, self.ledger.rules().timing?.soak);
         // A short bake suggests that devices check more often than they are told to.
@@ -173,22 +191,22 @@ impl<'a> Slots<'a> {
     /// Until when the slots of dismissed canaries stay empty. One may have got its offer just before, and would exceed the limit.
     fn reserved_until(&self) -> Option<Timestamp> {
         let Population { admitted, inherited, .. } = self.population;
-        self.ledger.rules().learned().filter(|_| admitted.proven == inherited.proven)?;
-        self.ledger.leases.next_confirmation()
+        self.ledger.leases.next_confirmation().filter(|_| admitted.proven == inherited.proven)
     }
 
     /// Whether more offers may come to the stage, or to one of its cells.
-    fn outlook(&self, domain: Option<&str>, needs_blocked: bool, is_stuck: bool) -> Outlook {
+    fn outlook(&self, domain: Option<&str>, needs_blocked: bool) -> Outlook {
         let has_slot_to_fill = (self.is_growing() && (self.free() > 0 || self.population.admitted.waiting > 0))
             || (needs_blocked && self.free() > 0);
         let is_widening = self.view.exposure_ends_at().is_some_and(|at| at > self.now)
             || (domain.is_none() && !self.view.rollout().all_cells_passed());
         Outlook {
-            expects_offers: has_slot_to_fill || is_widening || self.has_lease() || !self.view.is_stage_open(),
+            is_final: !(has_slot_to_fill || is_widening || self.has_lease()) && self.view.is_stage_open(),
+            is_cut_off: self.is_cut_off(),
+            watches_crashes: self.crashes_watched_until().is_some_and(|until| self.now < until),
             are_others_absent: self.absent_at(domain).is_some_and(|at| at <= self.now),
-            is_stuck,
-            targets: (domain.is_none() && self.ledger.rules().learned().is_some())
-                .then(|| self.ledger.summary().counts.stage.known),
+            targets: domain.is_none().then(|| self.ledger.summary().counts.stage.known),
+            ..Outlook::default()
         }
     }
 
@@ -203,10 +221,17 @@ impl<'a> Slots<'a> {
             self.presence_known_at(),
             self.unblocked_checked_at(),
             self.early_until(),
+            self.crashes_watched_until(),
         ]
         .into_iter()
         .chain(domains)
         .flatten()
+    }
+
+    fn crashes_watched_until(&self) -> Option<Timestamp> {
+        let (rollout, has_crashes) = (self.view.rollout(), self.ledger.summary().counts.stage.crashed > 0);
+        rollout.stage_settled_at.filter(|at| has_crashes && Some(*at) < rollout.stage_opened_at)?;
+        Some(self.view.opened_at()?.plus(self.stage.gate.as_ref()?.bake))
     }
 
     /// Until when the roster stays small at most. Where installations are slow, prompt successes earn slots long before a slow failure shows.
@@ -299,9 +324,9 @@ impl<'a> Slots<'a> {
         let known = self.live_devices(u64::from(configured) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
         let Population { admitted, inherited, .. } = self.population;
         let (own, first_max) = (known.saturating_sub(inherited.total()), configured.max(1).into());
-        let first = (own / FIRST_KNOWN_PART).clamp(1, first_max);
+        let first = canaries(configured, own);
         // The few canaries of a small fleet may all have users who never agree.
-        let has_spare = self.ledger.rules().learned().is_some() && admitted.deferred >= first;
+        let has_spare = admitted.deferred >= first;
         if has_spare { own.div_ceil(SPARE_KNOWN_PART).max(own.div_ceil(3).min(2)).clamp(first, first_max) } else { first }
     }
 
@@ -332,7 +357,7 @@ impl<'a> Slots<'a> {
     /// The slots of one slice, free or not. Only a `proven` exposure limits them.
     pub(super) fn slice_allowance(&self, slice: &Census) -> u64 {
         let Exposure::Proven(proven) = self.stage.exposure else { return u64::MAX };
-        if self.tests.is_suspect(slice) || self.tests.stalls_alone(slice, self.population) {
+        if self.observed.verdict_in(slice) >= TestVerdict::Brake {
             0
         } else {
             earned(proven.first.into(), proven.factor, self.proof(slice))
@@ -413,14 +438,18 @@ impl<'a> Slots<'a> {
         self.claimants().chain(self.second_turns())
     }
 
-    fn joining(&self) -> BTreeSet<DeviceKey> {
+    /// Whether proof earns no slots for now, because the outcomes so far look bad.
+    pub(crate) fn is_braked(&self, counts: &GateCounts) -> bool {
+        !self.tests.is_step && (self.observed.verdict() >= TestVerdict::Brake || counts.may_exceed_limit())
+    }
+
+    fn joining(&self, is_braked: bool) -> BTreeSet<DeviceKey> {
         let admitted = &self.population.admitted;
         let free = self.free().min(self.stacked_free());
         let mut free = usize::try_from(free).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
         free = self.slow_failure_limit().map_or(free, |limit| free.min(limit as usize));
         let capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
-        let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(self.population);
         if free == 0 || is_braked || self.reserved_until().is_some() || (free < batch && self.candidates().nth(free).is_some()) {
             return BTreeSet::new();
         }
@@ -495,4 +524,10 @@ impl<'a> Slots<'a> {
 /// The slots of devices that start with `first`, and earn `factor` more with each proven device.
 fn earned(first: u64, factor: u32, proven: u64) -> u64 {
     first + u64::from(factor) * proven
+}
+
+/// How many of so many `targets` a paced stage admits before any has proven the release. Its exposure allows `first`.
+#[must_use]
+pub fn canaries(first: u32, targets: u64) -> u64 {
+    (targets / FIRST_KNOWN_PART).clamp(1, first.max(1).into())
 }

@@ -61,8 +61,7 @@ impl Timing {
 
     /// Whether the device was not offered the release, or waits without having begun. Its slot can then go to another.
     pub(crate) fn needs_offer(&self, attempt: Option<&Attempt>, offer: Offer, contact: Contact) -> bool {
-        let would_report =
-            self.learned.is_some_and(|learned| learned.reports_progress || attempt.is_some_and(|it| it.is_deferred));
+        let would_report = self.learned.reports_progress || attempt.is_some_and(|it| it.is_deferred);
         let has_begun = attempt.is_some_and(|attempt| attempt.reported_at.is_some() || !attempt.outcomes.is_empty());
         let timeline = self.timeline(attempt, offer, contact);
         let is_deferred = || timeline.iter().flatten().any(|(_, standing)| *standing == Standing::Deferred);
@@ -83,7 +82,7 @@ impl Timing {
             (Some(_), _) => self.without_outcome(attempt, attempt.reported_at, contact),
             (None, _) => {
                 // Its deadline starts again when it begins, because it may have waited for a window since its offer.
-                let offered_at = offer.at.filter(|_| self.learned.is_none() || attempt.reported_at.is_none());
+                let offered_at = offer.at.filter(|_| attempt.reported_at.is_none());
                 self.without_outcome(
                     attempt,
                     attempt.began_at.or(attempt.reported_at).into_iter().chain(offered_at).min(),
@@ -161,10 +160,10 @@ impl Timing {
         if strikes >= STRIKES_MAX {
             return always(Standing::Failed);
         }
-        let is_late = self.learned.and(attempt.began_at).is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
+        let is_late = attempt.began_at.is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
         let reported_at = attempt.reported_at.unwrap_or(last.ingested.at);
         // It has counted as failed until this retry, whose mere start must not let the rollout grow.
-        let retries_late = self.learned.and(self.retry).is_some_and(|retry| reported_at > last.ingested.at.plus(retry));
+        let retries_late = self.retry.is_some_and(|retry| reported_at > last.ingested.at.plus(retry));
         let retrying = Standing::Retrying { is_late: is_late || retries_late };
         let timeline = match strikes {
             0 if attempt.is_installing() => return self.without_outcome(attempt, Some(reported_at), contact),
@@ -192,10 +191,9 @@ impl Timing {
             return self.not_installing(began_at, contact, attempt.reported_at.is_some());
         };
         let Some(silence) = self.silence else { return always(Standing::InProgress) };
-        // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead. A gate
-        // that learns then leaves it stalled, and any other takes it to be silent.
-        let checked_at =
-            contact.last_at.filter(|at| *at > reported_at && (attempt.rebooted_at.is_none() || self.learned.is_some()));
+        // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead, and
+        // is left stalled.
+        let checked_at = contact.last_at.filter(|at| *at > reported_at);
         let awaited_from =
             if self.is_completed() { Some(next_logged_wait(self.configured, reported_at, checked_at)) } else { checked_at };
         let quiet_since = awaited_from.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
@@ -209,7 +207,7 @@ impl Timing {
         // Only a device that is not silent outlasts this.
         let stalled_after = self.stalled_after().max(if checked_at.is_none() { self.own_silence } else { Span::ZERO });
         let stalled = (Some(end_of(began_at, stalled_after)), Standing::Stalled(Stall::Other));
-        let may_defer = attempt.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
+        let may_defer = attempt.rebooted_at.is_none() || self.learned.leaves_unfinished();
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), self.waiting(true)));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
@@ -223,7 +221,7 @@ impl Timing {
     /// From when a device counts as waiting by choice, if it has checked in the second half of the time until then. In a fleet
     /// that reports no progress, this is all that a failure would show, so it does only if its user decides.
     fn deferred_at(&self, began_at: Timestamp, checked_at: Option<Timestamp>) -> Option<Timestamp> {
-        let learned = self.learned.filter(|learned| learned.reports_progress || self.needs_user)?;
+        let learned = Some(self.learned).filter(|learned| learned.reports_progress || self.needs_user)?;
         let wait = self.deadline.times(if learned.leaves_unfinished() { 1 } else { LOST_AFTER_DEADLINES });
         (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
     }
@@ -242,7 +240,7 @@ impl Timing {
             timeline[2] = Some((Some(at), self.waiting(has_begun)));
         }
         // In a fleet that reports no progress, it may have installed the release.
-        let is_unreported = self.learned.is_some_and(|learned| !learned.reports_progress) && !self.is_completed();
+        let is_unreported = !self.learned.reports_progress && !self.is_completed();
         if let Some(overdue_after) = contact.overdue_after.filter(|_| is_unreported && self.silence.is_some()) {
             let at = end_of(next_logged_wait(self.configured, since, contact.last_at), overdue_after.plus(PRESENCE_LAG));
             timeline.iter_mut().for_each(|step| _ = step.take_if(|(from, _)| *from >= Some(at)));

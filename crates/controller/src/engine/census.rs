@@ -1,9 +1,10 @@
 //! Devices counted by standing, for each slice of the fleet that is tested.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use super::{Proof, Stall, Standing};
-use crate::failure::Failure;
+use crate::limits::{MODEL_ATTRIBUTE, WINDOWED_SLICE};
 
 /// How many devices have each standing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -125,6 +126,11 @@ impl Census {
         self.deferred + self.unfinished() + self.pending() + self.proven + self.missing + self.crashed + self.failed
     }
 
+    /// Devices that have an outcome, or are expected to.
+    pub(crate) const fn tried(&self) -> u64 {
+        self.started() - self.deferred - self.lost - self.missing
+    }
+
     /// Devices that occupy a slot, if they are on a roster.
     pub(crate) const fn total(&self) -> u64 {
         self.waiting + self.started()
@@ -157,6 +163,29 @@ pub(crate) struct Membership<'a> {
     pub(crate) is_carried: bool,
 }
 
+/// A part of the admitted devices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Slice<'a> {
+    /// Empty for the devices without a model.
+    Model(&'a str),
+    Windowed,
+    Carried,
+    /// A previous release or the value of another attribute, by the name of the slice.
+    Trait(&'a str),
+}
+
+impl fmt::Display for Slice<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Model("") => write!(f, "no {MODEL_ATTRIBUTE}"),
+            Self::Model(model) => write!(f, "{MODEL_ATTRIBUTE} {model}"),
+            Self::Windowed => f.write_str(WINDOWED_SLICE),
+            Self::Carried => f.write_str("waitlist of an earlier stage"),
+            Self::Trait(name) => f.write_str(name),
+        }
+    }
+}
+
 /// The devices of a stage or cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Population {
@@ -183,26 +212,26 @@ pub(crate) struct Population {
 }
 
 impl Population {
-    /// The parts of the admitted devices that have their own canaries and tests, each with the failure that it stands for.
-    pub(crate) fn slices(&self) -> impl Iterator<Item = (&Census, Failure)> {
-        let windowed = self.is_partly_windowed().then_some((&self.windowed, Failure::Windowed));
-        let carried = (self.carried.total() > 0).then_some((&self.carried, Failure::Test));
-        let traits = self.distinct_traits().map(|(_, census)| (census, Failure::Slice));
-        self.models.values().map(|census| (census, Failure::Model)).chain(windowed).chain(carried).chain(traits)
+    /// The parts of the admitted devices that have their own canaries and tests.
+    pub(crate) fn slices(&self) -> impl Iterator<Item = (Slice<'_>, &Census)> {
+        let windowed = self.is_partly_windowed().then_some((Slice::Windowed, &self.windowed));
+        let carried = (self.carried.total() > 0).then_some((Slice::Carried, &self.carried));
+        let traits = self.distinct_traits().map(|(name, census)| (Slice::Trait(name), census));
+        self.models.iter().map(|(name, census)| (Slice::Model(name), census)).chain(windowed).chain(carried).chain(traits)
     }
 
-    /// The same devices, if the silent ones were only slow.
-    pub(crate) fn without_silent(&self) -> Self {
-        let mut copy = self.clone();
-        let Self { admitted, current, inherited, models, traits, windowed, carried, outside, boards: _, acknowledged: _ } =
-            &mut copy;
-        let parts = [admitted, current, inherited, windowed, carried, outside].into_iter();
-        parts.chain(models.values_mut()).chain(traits.values_mut()).for_each(|census| *census = census.without_silent());
-        copy
-    }
-
-    pub(crate) fn slice_count(&self) -> usize {
-        self.slices().count()
+    /// The devices as they would be if at most `offered_max` more with an offer, and `waiting_max` on the roster, were all healthy. A
+    /// test that these fail cannot be refuted. The slices are left out, because their number is not known yet.
+    pub(crate) fn at_best(&self, offered_max: u64, waiting_max: u64) -> Self {
+        let diluted = |it: &Census| Census {
+            in_progress: it.in_progress + offered_max,
+            waiting: it.waiting + waiting_max,
+            lost: it.lost + it.missing,
+            missing: 0,
+            ..*it
+        };
+        let [admitted, current, outside] = [&self.admitted, &self.current, &self.outside].map(diluted);
+        Self { admitted, current, outside, ..Self::default() }
     }
 
     /// The traits that not all admitted devices share.

@@ -1,4 +1,4 @@
-//! Adaptive gates. `tidegate-simulator` measures their error rates; these tests state each rule.
+//! Gates with a sequential test. `tidegate-simulator` measures their error rates; these tests state each rule.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -16,7 +16,7 @@ const PAUSED: &str = "Paused canary - GATE_FAILED";
 
 pub fn gate() -> Gate {
     let sequential_test = Some(SequentialTest { tolerate: share(1), stop: share(10) });
-    Gate { bake: BAKE, deadline: Some(BAKE), sequential_test, adaptive: true, ..Gate::default() }
+    Gate { bake: BAKE, deadline: Some(BAKE), sequential_test, ..Gate::default() }
 }
 
 pub fn policy(canary: Exposure, gate: &Gate) -> Policy {
@@ -130,13 +130,12 @@ fn devices_that_vanish_without_a_report_stop_the_growth() {
 }
 
 #[test]
-fn a_rare_model_gets_ten_slots_and_is_named() {
+fn a_rare_model_that_goes_silent_gets_ten_slots_and_is_stopped_alone() {
     let mut runner = Runner::with(built_in());
     runner.sees(0..30, &[("model", "rare")]).sees(30..1_500, &[("model", "common")]);
-    let reached = play(&mut runner, 0..1_500, 12, |device| if device < 30 { &[Rebooting] } else { &[Succeeded] });
-    assert!(reached.range(..30).count() <= 10);
-    let waits = runner.expect("r1", PAUSED).explain("r1").waits;
-    assert!(waits.iter().any(|line| line.starts_with("model rare: ")) && !waits.concat().contains("common"), "{waits:?}");
+    let reached = play(&mut runner, 0..1_500, 16, |device| if device < 30 { &[Rebooting] } else { &[Succeeded] });
+    assert!(reached.range(..30).count() <= 10 && reached.range(30..).count() == 1_470);
+    assert_eq!(runner.expect("r1", "Completed all -").stopped_slices("r1"), ["model rare"]);
 }
 
 #[test]
@@ -144,7 +143,7 @@ fn successes_outside_the_stage_do_not_pass_it() {
     let mut runner = with_fleet(policy(percent(10, Basis::Hash), &gate()), 100);
     let canaries = take(&mut runner, 0..100, &[Rebooting]);
     (0..100).filter(|device| !canaries.contains(device)).for_each(|device| _ = runner.reports(device, "r1", Succeeded, ""));
-    runner.at(HOUR - 1).expect("r1", "Active canary RUNNING").at(HOUR).expect("r1", PAUSED);
+    runner.at(6 * HOUR - 1).expect("r1", "Active canary RUNNING").at(6 * HOUR).expect("r1", PAUSED);
 }
 
 #[test]
@@ -222,7 +221,7 @@ fn a_slot_is_reassigned_only_if_it_was_never_offered_and_a_count_stays_a_hard_ca
     let first = runner.offered(12, "r1");
     let (active, absent) = (*first.first().unwrap(), *first.last().unwrap());
     runner.at(HOUR / 2).offer(active);
-    let second = runner.at(HOUR + 2).offered(12, "r1");
+    let second = runner.at(HOUR + 4).offered(12, "r1");
     assert!(second.len() == 2 && second.contains(&active) && !second.contains(&absent), "{first:?}, {second:?}");
     runner.offer(absent);
     runner.settle();
@@ -250,7 +249,11 @@ fn each_domain_is_judged_by_its_own_devices() {
     let mut runner = Runner::with(policy);
     runner.sees(0..3, &[("fd", "a")]).sees(3..6, &[("fd", "b")]).reported(0..3, "r1", Succeeded).at(HOUR);
     assert_eq!(runner.cells("r1"), "a:Passed b:Open");
-    runner.reported(3..5, "r1", Succeeded).reported(5..6, "r1", Rebooting).at(2 * HOUR).expect("r1", PAUSED);
+    runner
+        .reported(3..5, "r1", Succeeded)
+        .reported(5..6, "r1", Rebooting)
+        .at(7 * HOUR)
+        .expect("r1", "Paused canary - MORE_SILENT");
 }
 
 #[test]
@@ -270,7 +273,7 @@ fn status_and_outcomes_count_silent_and_crashing_devices_as_the_gate_does() {
         "r1",
         Crashed,
     );
-    let stage = runner.at(HOUR).expect("r1", PAUSED).explain("r1").stages[0].outcomes;
+    let stage = runner.at(6 * HOUR).expect("r1", PAUSED).explain("r1").stages[0].outcomes;
     assert_eq!((stage.succeeded, stage.failed, stage.running), (2, 5, 0));
     let outcomes = count_outcomes(runner.state.catalog(), &runner.fleet_state, &release_id("r1"), None, runner.now).unwrap();
     let counts = &outcomes.counts[0];
@@ -318,7 +321,7 @@ fn a_roster_does_not_grow_while_first_failures_could_exceed_a_fixed_limit() {
 #[test]
 fn a_release_that_crashes_on_every_device_just_after_the_soak_is_stopped() {
     for (devices, minutes, fails) in [(5, 70, true), (100, 70, true), (100, 130, false)] {
-        let gate = Gate { learn: true, approvals: 1, ..gate() };
+        let gate = Gate { approvals: 1, ..gate() };
         let mut runner = with_fleet(policy(Exposure::All, &gate), devices);
         take(&mut runner, 0..devices, &[Succeeded]);
         runner.at(60 * minutes).reported(0..devices, "r1", Crashed);
@@ -329,8 +332,7 @@ fn a_release_that_crashes_on_every_device_just_after_the_soak_is_stopped() {
 
 #[test]
 fn five_devices_that_each_crash_just_after_the_soak_fail_the_canary() {
-    let mut policy = built_in();
-    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+    let policy = built_in();
     let (mut runner, mut updated_at) = (with_fleet(policy, 5), [None; 5]);
     // Twelve steps are one bake.
     for step in 0..48 {

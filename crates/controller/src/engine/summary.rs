@@ -3,7 +3,7 @@
 use tidegate_model::Span;
 
 use super::control::{Arms, Comparison, Counted, Share};
-use super::{Census, Population, Tests};
+use super::{Census, Observed, Population, Slice};
 use crate::limits::{MODEL_ATTRIBUTE, WINDOWED_SLICE};
 
 /// Failing models that are named; the others are counted. As many other slices are named.
@@ -42,13 +42,15 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
 }
 
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
-pub(crate) fn findings(tests: &Tests, population: &Population, overdue_proven: Share, is_withdrawn: bool) -> Vec<String> {
-    let is_in_doubt = tests.loses_proven() || overdue_proven.is_most() || tests.awaits_crashes || is_withdrawn;
+pub(crate) fn findings(observed: &Observed<'_>, is_withdrawn: bool) -> Vec<String> {
+    let Observed { tests, population, .. } = observed;
+    let overdue_proven = tests.contact.proven;
+    let is_in_doubt = tests.contact.loses_proven || overdue_proven.is_most() || tests.awaits_crashes || is_withdrawn;
     let summary = |census: &Census| summary(census, is_in_doubt);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
-    lines.extend(offline(overdue_proven).filter(|_| !tests.loses_proven()));
+    lines.extend(offline(overdue_proven).filter(|_| !tests.contact.loses_proven));
     lines.extend(acknowledged(population));
-    let is_notable = |census: &Census| is_notable(tests, population, census);
+    let is_notable = |census: &Census| is_notable(observed, census);
     let notable: Vec<_> = population.models.iter().filter(|(model, census)| !model.is_empty() && is_notable(census)).collect();
     lines.extend(
         notable.iter().take(MODELS_NAMED_MAX).map(|(model, census)| format!("{MODEL_ATTRIBUTE} {model}: {}", summary(census))),
@@ -87,30 +89,30 @@ pub(crate) fn slices(population: &Population, attributes: &std::collections::BTr
 }
 
 /// Whether a slice fails or stalls, and is the likely cause.
-fn is_notable(tests: &Tests, population: &Population, slice: &Census) -> bool {
-    let slices = population.slice_count();
+fn is_notable(observed: &Observed<'_>, slice: &Census) -> bool {
+    let Observed { tests, population, slices, .. } = *observed;
     // The stage as a whole may fail before the model that causes it does.
     let has_most_failures =
         2 * slice.strikes() > population.admitted.strikes() && slice.strikes() > 1 && tests.looks_worse(slice);
-    (tests.failure(slice, slices).is_some()
+    (tests.stops(slice, slices)
         || has_most_failures
         || tests.stalls_often(slice, slices)
+        || tests.misses_many(slice, slices)
         || tests.is_mostly_overdue(slice, slices))
         && !is_bystander(slice, population)
 }
 
 /// Of the slices that [`findings`] names, the one that explains most of the harm, if one does.
-pub(crate) fn failing_slice(tests: &Tests, population: &Population) -> Option<String> {
-    let is_cause = |it: &Census| 2 * harmed(it) > harmed(&population.admitted) && is_notable(tests, population, it);
+pub(crate) fn failing_slice(observed: &Observed<'_>) -> Option<String> {
+    let population = observed.population;
+    let is_cause = |it: &Census| 2 * harmed(it) > harmed(&population.admitted) && is_notable(observed, it);
     let causes = named_slices(population).filter(|(_, census)| is_cause(census));
     causes.min_by_key(|(_, census)| (std::cmp::Reverse(harmed(census)), census.healthy())).map(|(name, _)| name)
 }
 
 fn named_slices(population: &Population) -> impl Iterator<Item = (String, &Census)> {
-    let models = population.models.iter().filter(|(model, _)| !model.is_empty());
-    let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
-    let windowed = population.is_partly_windowed().then(|| (WINDOWED_SLICE.to_owned(), &population.windowed));
-    models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)))
+    let named = population.slices().filter(|(slice, _)| !matches!(slice, Slice::Model("") | Slice::Carried));
+    named.map(|(slice, census)| (slice.to_string(), census))
 }
 
 /// Says so if the counts of failures include devices that the gate ignores.

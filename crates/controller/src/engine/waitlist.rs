@@ -9,39 +9,63 @@ use tidegate_model::{Evidence, StepAction, pacing, waitlist};
 use super::slice_set::SliceSet;
 use super::{Census, Slots, WeakProof};
 use crate::batch;
+use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Claim};
 use crate::limits::{ROSTER_KEYS_MAX, STEP_BOARDS_MAX, UNTRIMMED_SLOTS_MAX};
 
 impl<'a> Slots<'a> {
-    /// The change that is due after the last stage has passed, if any. While the gate `awaits_signal` from its query or a metric, no
-    /// device gets a slot. They are listed instead, because a completed rollout runs its query only for a waitlist.
-    pub(crate) fn waitlist_step(&self, awaits_signal: bool) -> Option<StepAction> {
-        let (admitted, unstarted) = (&self.population.admitted, &self.ledger.summary().unstarted);
-        let targets = admitted.started() + unstarted.admitted.total();
-        let covers_all = self.allowance().is_none_or(|allowance| targets <= allowance);
-        let (uncovered, covers_carried) = (self.uncovered(), self.covers(&self.population.carried, unstarted.carried.total()));
-        let is_in_doubt = self.is_in_doubt();
-        let lists_any = waitlist::takes_any_target(self.view.release(), &self.view.policy) && targets <= ROSTER_KEYS_MAX as u64;
-        let is_covered = covers_all && covers_carried && uncovered.is_empty() && !is_in_doubt || unstarted.admitted.total() == 0;
+    /// Whether the slots suffice for all unstarted targets, so that none has to wait.
+    fn is_covered(&self) -> bool {
+        let unstarted = &self.ledger.summary().unstarted;
+        unstarted.admitted.total() == 0
+            || self.covers_all() && self.covers_carried() && self.uncovered().is_empty() && !self.is_in_doubt()
+    }
+
+    fn targets(&self) -> u64 {
+        self.population.admitted.started() + self.ledger.summary().unstarted.admitted.total()
+    }
+
+    fn covers_all(&self) -> bool {
+        self.allowance().is_none_or(|allowance| self.targets() <= allowance)
+    }
+
+    fn covers_carried(&self) -> bool {
+        self.covers(&self.population.carried, self.ledger.summary().unstarted.carried.total())
+    }
+
+    /// Whether the list also takes devices of an open board.
+    fn lists_any(&self) -> bool {
+        waitlist::takes_any_target(self.view.release(), &self.view.policy) && self.targets() <= ROSTER_KEYS_MAX as u64
+    }
+
+    /// Lists the devices that must wait for a slot. If `has_no_slots`, that is all that need one.
+    pub(crate) fn listing(&self, has_no_slots: bool) -> Option<StepAction> {
+        let (is_covered, covers_all, covers_carried) = (self.is_covered(), self.covers_all(), self.covers_carried());
+        let (uncovered, is_in_doubt, lists_any) = (self.uncovered(), self.is_in_doubt(), self.lists_any());
         let must_wait = |it: &Candidate<'_>| {
             let lacks_slot = !covers_all || uncovered.contains(it) || it.slices.is_carried && !covers_carried;
             match it.claim {
-                Claim::First | Claim::Again if awaits_signal => true,
+                Claim::First | Claim::Again if has_no_slots => true,
                 _ if is_covered => false,
                 Claim::None => lists_any && lacks_slot,
                 Claim::First => lacks_slot || is_in_doubt,
                 Claim::Again | Claim::Keep => false,
             }
         };
-        let room = ROSTER_KEYS_MAX.saturating_sub(self.taken());
-        let unlisted = || self.ledger.candidates().filter(|it| it.is_new);
-        let listed = batch::keys(unlisted().filter(must_wait).take(room).map(|it| it.key));
-        if !listed.is_empty() {
-            return Some(StepAction::Dismiss(listed));
-        }
-        if let Some(step) = self.open_boards() {
+        let unlisted = self.ledger.candidates().filter(|it| it.is_new).filter(must_wait);
+        let listed = batch::keys(unlisted.take(ROSTER_KEYS_MAX.saturating_sub(self.taken())).map(|it| it.key));
+        (!listed.is_empty()).then_some(StepAction::Dismiss(listed))
+    }
+
+    /// The change that is due after the last stage has passed, if any. While the gate waits for its query or a metric, no device gets
+    /// a slot. They are listed instead, because a completed rollout runs its query only for a waitlist.
+    pub(crate) fn waitlist_step(&self, counts: &GateCounts) -> Option<StepAction> {
+        if let Some(step) = self.listing(counts.awaits_signal()).or_else(|| self.open_boards()) {
             return Some(step);
         }
+        let (is_covered, lists_any) = (self.is_covered(), self.lists_any());
+        let room = ROSTER_KEYS_MAX.saturating_sub(self.taken());
+        let unlisted = || self.ledger.candidates().filter(|it| it.is_new);
         let has_claim = |it: &Candidate<'_>| matches!(it.claim, Claim::First | Claim::Again);
         let of_list = self.ledger.candidates().take_while(|it| is_covered && !it.is_new).filter(has_claim);
         let granted = batch::keys(of_list.chain(unlisted().filter(has_claim).take(room)).map(|it| it.key));
@@ -58,7 +82,7 @@ impl<'a> Slots<'a> {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
             (!self.view.rollout().dismissed.is_empty()).then(end)
         } else {
-            self.step()
+            self.step(counts)
         }
     }
 

@@ -1,5 +1,5 @@
-//! The adaptive gate. Every device has one [`Standing`]; a [`Population`] counts them; sequential tests on its slices give the verdict,
-//! and the same tests pace the roster. `docs/reference/gate-details.md` derives the error rates.
+//! The engine behind every gate. Every device has one [`Standing`]; a [`Population`] counts them; the [`table`] of tests turns the counts
+//! into [`Finding`]s, and [`Slots`] admits the devices that those allow. `docs/reference/gate.md` derives the error rates.
 //!
 //! Thresholds that have no constant in `limits.rs`:
 //!
@@ -13,30 +13,36 @@
 //! - **Learning.** The stop rate rises about twice as much as the tolerance. The early limit on slow installations ends once the
 //!   test rules out a fifth more unfinished ones than usual: 90 successes of 100.
 
-mod assessment;
 mod census;
 pub(crate) mod control;
 mod crashes;
+mod finding;
 mod forecast;
 mod learned;
+mod observed;
 mod overtaken;
 mod pace;
 mod slice_set;
 mod slots;
 mod standing;
+mod statistics;
 mod summary;
+pub(crate) mod table;
 mod timeline;
 mod timing;
 mod waitlist;
 mod weak_proof;
 
-pub(crate) use self::assessment::{Assessment, Tests};
-pub(crate) use self::census::{Census, Membership, Population, Scope};
+pub(crate) use self::census::{Census, Membership, Population, Scope, Slice};
 pub(crate) use self::crashes::Unsettled;
+pub use self::finding::{Finding, Limit, Reading, TestVerdict};
 pub(crate) use self::learned::{Habits, Learned};
+pub(crate) use self::observed::{Observed, Outlook};
 pub(crate) use self::overtaken::Overtaken;
 pub(crate) use self::slots::Slots;
+pub use self::slots::canaries;
 pub(crate) use self::standing::{Proof, Stall, Standing};
+pub(crate) use self::statistics::Tests;
 pub(crate) use self::summary::{
     NONE_FINISHED, acknowledged as acknowledged_finding, crashes as crash_finding, failing_slice, findings,
     lost_proven as lost_proven_finding, outage as outage_finding, overdue_slice, retrying as retrying_finding,

@@ -1,12 +1,14 @@
-//! What a gate with `learn` takes from the fleet: its pace, how often installations usually fail, and its slices.
+//! What a gate takes from the fleet: its pace, how often installations usually fail, and its slices.
 //!
-//! It comes from counters, so it reads no device. Only completed releases count as history: a stopped one never enters a baseline.
+//! It comes from counters, so it reads no device. Only completed releases count as history: one that was stopped, even for a slice,
+//! never enters a baseline.
 
 use std::collections::BTreeMap;
 
 use tidegate_fleet::FleetState;
 use tidegate_fleet::index::Name;
 use tidegate_fleet::totals::add_totals;
+use tidegate_machine::stopped_slices;
 use tidegate_model::{Catalog, Outcomes, Product, Release, ReleaseId, RolloutState, Span};
 
 use crate::limits::{
@@ -47,7 +49,8 @@ impl Habits {
             fleet_state.current_versions(&product.id).filter_map(|(runs, devices)| Some((runs?, devices))).collect();
         let rank = |id| {
             let rollout = &catalog.releases().get(id)?.body.rollout;
-            (rollout.state == RolloutState::Completed).then(|| (running.get(id), rollout.activated_at, id))
+            let is_sound = rollout.state == RolloutState::Completed && stopped_slices::of(catalog, id).is_empty();
+            is_sound.then(|| (running.get(id), rollout.activated_at, id))
         };
         let mut ranked: Vec<_> = fleet_state.attempted_releases(&product.id).filter_map(rank).collect();
         ranked.sort_unstable_by(|a, b| b.cmp(a));

@@ -64,7 +64,7 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
     }
 }
 
-/// Whoever deletes the hold on a slice accepts its failures. Otherwise the gate would stop the slice again at once.
+/// Deleting the hold on a slice acknowledges its failures. Otherwise the gate would stop the slice again at once.
 fn acknowledge_stopped_slice(edit: &mut Edit, deleted: &Object) {
     let Object::Hold(hold) = deleted else { return };
     let stopped = stopped_slices::release_of(&hold.body).filter(|_| edit.settings.cluster_version >= SAFE_DEFAULTS);

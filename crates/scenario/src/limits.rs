@@ -10,10 +10,6 @@ pub const FLEET_MAX: u64 = 1_000_000;
 pub const EVENTS_MAX: u64 = 1_000_000;
 /// Longest event id, code or message of an event, in bytes. A longer one makes the event malformed.
 pub const EVENT_TEXT_BYTES_MAX: usize = 4_096;
-/// Most controller entries at one instant. At the limit the step fails: the controller does not converge.
-pub const ENTRIES_PER_INSTANT_MAX: usize = 100_000;
-/// Most instants at which the controller may act before one step. Reaching it fails the step: the step lies too far ahead.
-pub const INSTANTS_PER_STEP_MAX: usize = 100_000;
 /// Most steps of the controller that a report keeps for one step of the test; further ones are only counted.
 pub const ACTIONS_LISTED_MAX: usize = 100;
 /// Most devices that a failing fleet names as examples; further ones are only counted.

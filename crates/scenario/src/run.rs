@@ -8,6 +8,8 @@ mod precedence;
 mod verify;
 mod writing;
 
+use tidegate_virtual::Driver as _;
+
 use self::fleet::Remembered;
 use self::verify::converged;
 use crate::report::{Failure, Mismatch, Report, StepReport};
@@ -45,7 +47,7 @@ pub fn run(scenario: &Scenario) -> Report {
         return report;
     }
     for step in &scenario.steps {
-        let advanced = step.at.map_or(Ok(()), |at| converged(world.advance_to(at)));
+        let advanced = step.at.map_or(Ok(()), |at| converged(world.run_until(at)));
         let actions_before = world.take_actions();
         let outcome = advanced.and_then(|()| play(&mut world, &mut remembered, scenario, step));
         if !record(&mut world, step.number, step.line, title(&step.action), actions_before, outcome) {
@@ -68,7 +70,7 @@ fn play(world: &mut World, remembered: &mut Remembered, scenario: &Scenario, ste
         Action::ExpectRollout(expected) => objects::rollout(world, expected),
         Action::ExpectObject(expected) => objects::object(world, &scenario.source_name, expected),
     }?;
-    converged(world.settle())?;
+    converged(world.converge())?;
     Ok(actual)
 }
 

@@ -3,45 +3,26 @@
 //! Entries are built as on a leader, with time and randomness from the test file. The controller runs until it converges after
 //! each step and at every instant at which a command is due.
 
-use thiserror::Error;
 use tidegate_controller::Controller;
 use tidegate_controller::status::{Counters, Statuses};
 use tidegate_eligibility::{Snapshot, compile};
-use tidegate_fleet::{Event, FleetState, ReleaseFinder, ReportedRelease, Sighting};
-use tidegate_machine::settings::CLUSTER_VERSION_MAX;
-use tidegate_machine::settings::CONTROLLER;
-use tidegate_machine::{Code, Genesis, Outcome, Rejection, State};
-use tidegate_model::{Catalog, Command, Digest, Entry, Principal, ReleaseId, RequestId, Seed, Timestamp, Verb};
+use tidegate_fleet::{Event, ReleaseFinder, ReportedRelease, Sighting};
+use tidegate_machine::{Outcome, Rejection};
+use tidegate_model::{Catalog, Command, Digest, Entry, Principal, ReleaseId, RequestId, Seed, Span, Timestamp};
+use tidegate_virtual::{Cluster, Driver, NoConvergence};
 
 use crate::limits;
 
 /// The default caller.
 const OPERATOR: &str = "operator";
 
-/// The controller does not converge.
-#[derive(Clone, Debug, Error)]
-pub(crate) enum NoConvergence {
-    #[error("the controller wrote {count} entries at {at} without converging, the last one {last}")]
-    Entries { at: Timestamp, count: usize, last: String },
-    #[error("all controller commands were rejected at {at}: {refusal}")]
-    Refused { at: Timestamp, refusal: String },
-    #[error("the controller had to act at {count} instants and it is only {at}")]
-    Instants { at: Timestamp, count: usize },
-}
-
 pub(crate) struct World {
-    state: State,
+    cluster: Cluster,
     snapshot: Snapshot,
-    now: Timestamp,
-    seed: String,
     /// Whether checks are evidence, and need update slots.
     pub(crate) has_live_checks: bool,
-    /// Entries proposed so far.
-    entries: u64,
     /// Event ids generated so far.
     event_ids: u64,
-    fleet_state: FleetState,
-    controller: Controller,
     /// Controller actions since the last `take_actions`.
     actions: Vec<String>,
     actions_omitted: usize,
@@ -49,17 +30,13 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(start: Timestamp, seed: &str) -> Self {
-        let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: true };
+        let seed = seed.to_owned();
+        let seeds = move |entry| Seed(Digest::of("test", format!("{entry}/{seed}").as_bytes()).0);
         Self {
-            state: State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX),
+            cluster: Cluster::new(Controller::without_checks(), start, seeds),
             snapshot: Snapshot::empty(),
-            now: start,
-            seed: seed.to_owned(),
             has_live_checks: false,
-            entries: 0,
             event_ids: 0,
-            fleet_state: FleetState::default(),
-            controller: Controller::without_checks(),
             actions: Vec::new(),
             actions_omitted: 0,
         }
@@ -67,15 +44,15 @@ impl World {
 
     /// Makes checks evidence, as on a cluster. Call it before the first step.
     pub(crate) fn record_checks(&mut self) {
-        (self.has_live_checks, self.controller) = (true, Controller::offline());
+        (self.has_live_checks, self.cluster.controller) = (true, Controller::offline());
     }
 
     pub(crate) fn now(&self) -> Timestamp {
-        self.now
+        self.cluster.now
     }
 
     pub(crate) fn catalog(&self) -> &Catalog {
-        self.state.catalog()
+        self.cluster.state.catalog()
     }
 
     pub(crate) fn snapshot(&self) -> &Snapshot {
@@ -83,29 +60,27 @@ impl World {
     }
 
     pub(crate) fn statuses(&self) -> Statuses {
-        Statuses::new(&self.state, self.now).with_fleet_state(&self.fleet_state)
+        Statuses::new(&self.cluster.state, self.now()).with_fleet_state(&self.cluster.fleet_state)
     }
 
-    /// Uses a copy of the controller, so that an expectation cannot affect the run.
+    /// Uses a copy of the cluster, so that an expectation cannot affect the run.
     pub(crate) fn counters(&self, release: &ReleaseId) -> Option<Counters> {
-        self.controller.clone().counters(&self.state, &self.fleet_state, std::slice::from_ref(release), self.now).remove(release)
+        self.cluster.clone().counters(release)
     }
 
     pub(crate) fn sight(&mut self, sighting: &Sighting) {
-        self.fleet_state.record_sighting(sighting, self.now);
+        self.cluster.fleet_state.record_sighting(sighting, self.cluster.now);
     }
 
     /// Records a check with the outcome that it implies.
     pub(crate) fn sight_live(&mut self, mut sighting: Sighting, reported: ReportedRelease<'_>) {
-        ReleaseFinder::new(self.state.catalog()).resolve(reported, &mut sighting);
-        let inferred = self.fleet_state.reconcile(self.state.catalog(), &mut sighting, Some(self.now), self.now);
-        self.sight(&sighting);
-        inferred.iter().for_each(|event| self.ingest(event));
+        ReleaseFinder::new(self.catalog()).resolve(reported, &mut sighting);
+        self.cluster.record_check(&mut sighting, self.cluster.now, Span::ZERO);
     }
 
     /// Duplicate and unattributed events are not test failures.
     pub(crate) fn ingest(&mut self, event: &Event) {
-        tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), event, self.now);
+        self.cluster.ingest(event);
     }
 
     /// Generates an id for an event without one.
@@ -122,84 +97,20 @@ impl World {
         command: Command,
     ) -> Result<Outcome, Box<Rejection>> {
         let operator = || Principal::new(OPERATOR).expect("a plain word is an id");
-        let result = self.propose(by.cloned().unwrap_or_else(operator), request_id, command.clone());
-        if let (Ok(_), Command::Transition(transition)) = (&result, &command)
-            && let Verb::Clear { device } = &transition.verb
-            && let Some(release) = self.catalog().releases().get(&transition.release).cloned()
-        {
-            self.fleet_state.clear(&release.body.product, device, &release.body.bundle);
-        }
-        result
+        let entry = self.cluster.entry(by.cloned().unwrap_or_else(operator), command);
+        self.apply(&Entry { request_id: request_id.cloned().unwrap_or(entry.request_id), ..entry })
     }
 
-    fn propose(
-        &mut self,
-        principal: Principal,
-        request_id: Option<&RequestId>,
-        command: Command,
-    ) -> Result<Outcome, Box<Rejection>> {
-        self.entries += 1;
-        let fresh = || RequestId::new(&format!("entry-{}", self.entries)).expect("letters, digits and a dash");
-        let entry = Entry {
-            proposed_at: self.now,
-            principal,
-            auth_epoch: self.state.auth_epoch(),
-            request_id: request_id.cloned().unwrap_or_else(fresh),
-            seed: Seed(Digest::of("test", format!("{}/{}", self.entries, self.seed).as_bytes()).0),
-            command,
-        };
-        let index = self.state.applied_index() + 1;
-        let applied = tidegate_machine::apply(&mut self.state, index, &entry);
-        self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, self.state.stamp());
-        self.fleet_state.apply_changes(&applied.changes, self.now);
+    fn apply(&mut self, entry: &Entry) -> Result<Outcome, Box<Rejection>> {
+        let applied = self.cluster.apply(entry);
+        self.snapshot = compile(&self.snapshot, self.catalog(), &applied.changes, self.cluster.state.stamp());
         applied.result.map_err(Box::new)
     }
 
     /// Advances the clock to `at`, running the controller at each intermediate due time and at `at`.
-    pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NoConvergence> {
-        let mut instants = 0;
-        while let Some(next) = self.controller.next_due(&self.state, &self.fleet_state, self.now).filter(|next| *next <= at) {
-            if instants >= limits::INSTANTS_PER_STEP_MAX || next <= self.now {
-                return Err(NoConvergence::Instants { at: self.now, count: instants });
-            }
-            instants += 1;
-            self.now = next;
-            self.settle()?;
-        }
-        self.now = self.now.max(at);
-        self.settle()
-    }
-
-    /// Runs the controller until it converges at the current time.
-    pub(crate) fn settle(&mut self) -> Result<(), NoConvergence> {
-        let mut entries = 0;
-        loop {
-            let due = self.controller.due(&self.state, &self.fleet_state, self.now);
-            if due.is_empty() {
-                return Ok(());
-            }
-            let (mut is_any_accepted, mut refusal) = (false, String::new());
-            for command in due {
-                let named = name(&command);
-                if entries >= limits::ENTRIES_PER_INSTANT_MAX {
-                    return Err(NoConvergence::Entries { at: self.now, count: entries, last: named });
-                }
-                entries += 1;
-                let controller = Principal::new(CONTROLLER).expect("a plain word is an id");
-                match self.propose(controller, None, command) {
-                    Ok(_) => {
-                        is_any_accepted = true;
-                        self.note(format!("{} controller: {named}", self.now));
-                    }
-                    // An earlier command of this round changed the object; the next round retries.
-                    Err(rejection) if rejection.code == Code::Conflict && is_any_accepted => {}
-                    Err(rejection) => refusal = format!("{named}: {rejection}"),
-                }
-            }
-            if !is_any_accepted {
-                return Err(NoConvergence::Refused { at: self.now, refusal });
-            }
-        }
+    pub(crate) fn run_until(&mut self, at: Timestamp) -> Result<(), NoConvergence> {
+        self.advance_to(at)?;
+        self.converge()
     }
 
     fn note(&mut self, act: String) {
@@ -214,6 +125,18 @@ impl World {
             actions.push(format!("and {left_out} more"));
         }
         actions
+    }
+}
+
+impl Driver for World {
+    fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
+    fn apply_step(&mut self, entry: Entry) -> Result<(), Box<Rejection>> {
+        self.apply(&entry)?;
+        self.note(format!("{} controller: {}", self.now(), name(&entry.command)));
+        Ok(())
     }
 }
 

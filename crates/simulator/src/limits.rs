@@ -2,8 +2,6 @@
 
 use tidegate_model::Span;
 
-/// Commands that the controller may write at one instant; more is an error.
-pub(crate) const COMMANDS_MAX: usize = 10_000;
 /// Virtual time after which an unfinished rollout counts as waiting.
 pub(crate) const DURATION_MAX: Span = Span::from_days(366);
 /// The controller runs at most this often per bake period, or per three check intervals if that is shorter.

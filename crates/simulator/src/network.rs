@@ -98,11 +98,17 @@ impl Inbox {
         message: Message,
         now: Timestamp,
     ) -> Receipt {
-        let (catalog, fleet_state) = (cluster.state.catalog(), &mut cluster.fleet_state);
+        let tick_end = std::mem::replace(&mut cluster.now, now);
+        let receipt = self.record(cluster, key, group, message);
+        cluster.now = tick_end;
+        receipt
+    }
+
+    fn record(&mut self, cluster: &mut Cluster, key: &DeviceKey, group: usize, message: Message) -> Receipt {
         match message {
             Message::Event { id, kind, at } => {
                 let event = event(id.to_string(), &cluster.product, key, &cluster.release, kind, at);
-                tidegate_controller::ingest(fleet_state, catalog, &event, now);
+                cluster.ingest(&event);
                 Receipt { may_be_outdated: !kind.is_crash_or_restart(), kind: Some(kind) }
             }
             Message::Sighting { is_updated, is_offered, at, memory, .. } => {
@@ -113,18 +119,12 @@ impl Inbox {
                 sighting.offered = is_offered.then(|| cluster.release.clone());
                 // Without its time and with an unlimited interval, only a change is informative.
                 sighting.timing = None;
-                let is_change = tidegate_controller::is_informative(fleet_state, catalog, sighting, now, u64::MAX);
+                let (catalog, now) = (cluster.state.catalog(), cluster.now);
+                let is_change = tidegate_controller::is_informative(&cluster.fleet_state, catalog, sighting, now, u64::MAX);
                 sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
-                let implied = fleet_state.reconcile(catalog, sighting, Some(at), now);
-                let is_change = is_change || implied.is_some();
                 let tracking = catalog.releases().get(&cluster.release).and_then(|release| Tracking::of(catalog, &release.body));
-                let refresh = Tracking::refresh_age(tracking, SIGHTING_REFRESH, now);
-                if is_change || tidegate_controller::is_informative(fleet_state, catalog, sighting, now, refresh.as_millis()) {
-                    fleet_state.record_sighting(sighting, now);
-                }
-                if let Some(event) = &implied {
-                    tidegate_controller::ingest(fleet_state, catalog, event, now);
-                }
+                let implied = cluster.record_check(sighting, at, Tracking::refresh_age(tracking, SIGHTING_REFRESH, now));
+                let is_change = is_change || implied.is_some();
                 Receipt { may_be_outdated: is_change || sighting.runs.is_none(), kind: implied.map(|event| event.kind) }
             }
         }

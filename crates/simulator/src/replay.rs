@@ -3,6 +3,7 @@
 use tidegate_controller::Controller;
 use tidegate_fleet::{Event, Sighting};
 use tidegate_model::{Policy, RolloutState, Salt, Timestamp};
+use tidegate_virtual::Driver as _;
 
 use crate::cluster::{Cluster, SimulationError};
 
@@ -49,28 +50,26 @@ pub fn replay(
     for device in devices {
         cluster.fleet_state.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
     }
-    let (mut now, mut stop) = (published_at, None);
+    let mut stop = None;
     for (at, event) in events {
         // Reports from before the publication are those of other attempts.
-        let at = (*at).max(now);
-        while let Some(next) = cluster.next_due(now).filter(|next| *next <= at && stop.is_none()) {
-            now = next;
-            cluster.run_controller(now, |_, _| {})?;
-            stop = stop_of(&cluster, now);
+        let at = (*at).max(cluster.now);
+        while let Some(next) = cluster.next_due().filter(|next| *next <= at && stop.is_none()) {
+            cluster.advance_to(next)?;
+            stop = stop_of(&cluster);
         }
-        now = at;
-        let own = Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() };
-        tidegate_controller::ingest(&mut cluster.fleet_state, cluster.state.catalog(), &own, now);
+        cluster.now = at;
+        cluster.ingest(&Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() });
         if stop.is_none() {
-            cluster.run_controller(now, |_, _| {})?;
-            stop = stop_of(&cluster, now);
+            cluster.converge()?;
+            stop = stop_of(&cluster);
         }
     }
     let (attempted, failed) = count(&cluster);
     Ok(Replay { stop, attempted, failed })
 }
 
-fn stop_of(cluster: &Cluster, now: Timestamp) -> Option<Stop> {
+fn stop_of(cluster: &Cluster) -> Option<Stop> {
     let view = cluster.rollout();
     let rollout = view.rollout();
     if !matches!(rollout.state, RolloutState::Paused | RolloutState::RolledBack) {
@@ -78,7 +77,7 @@ fn stop_of(cluster: &Cluster, now: Timestamp) -> Option<Stop> {
     }
     let (attempted, failed) = count(cluster);
     let stage = view.stage().map(|stage| stage.name.clone()).unwrap_or_default();
-    Some(Stop { at: now, stage, reason: rollout.reason.clone(), attempted, failed })
+    Some(Stop { at: cluster.now, stage, reason: rollout.reason.clone(), attempted, failed })
 }
 
 fn count(cluster: &Cluster) -> (u64, u64) {

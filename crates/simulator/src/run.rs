@@ -2,7 +2,11 @@
 
 use tidegate_controller::Controller;
 use tidegate_machine::stages;
-use tidegate_model::{CellState, Exposure, Held, HeldCause, Policy, RolloutState, Span, Stage, StageState, Timestamp, Verb};
+use tidegate_model::{
+    CellState, Command, ControllerStep, DeviceKey, Exposure, Held, HeldCause, Policy, RolloutState, Span, Stage, StageState,
+    StepAction, Timestamp, Verb,
+};
+use tidegate_virtual::Driver;
 
 use crate::cluster::{Cluster, SimulationError};
 use crate::devices::Devices;
@@ -44,7 +48,8 @@ struct Simulation<'a> {
     run: &'a Run,
     cluster: Cluster,
     devices: Devices<'a>,
-    now: Timestamp,
+    /// The devices that the last round of the controller has put on the roster.
+    joined: Vec<DeviceKey>,
     points: Vec<Point>,
     manual_actions: Vec<String>,
     holds: Vec<(Span, Held)>,
@@ -58,7 +63,7 @@ impl<'a> Simulation<'a> {
             run,
             devices: Devices::new(&run.fleet, &cluster, run.seed),
             cluster,
-            now: START,
+            joined: Vec::new(),
             points: Vec::new(),
             manual_actions: Vec::new(),
             holds: Vec::new(),
@@ -68,9 +73,7 @@ impl<'a> Simulation<'a> {
 
     /// Runs the controller, then the operator or the devices. Returns the ending, if any.
     fn step(&mut self) -> Result<Option<Ending>, SimulationError> {
-        let (devices, now) = (&mut self.devices, self.now);
-        devices.follow(&mut self.cluster, &[], now);
-        self.cluster.run_controller(now, |cluster, joined| devices.follow(cluster, joined, now))?;
+        self.converge()?;
         if self.cluster.rollout().rollout().state == RolloutState::Completed && !self.run.fleet.habits.is_typical {
             self.devices.reach_admitted();
         }
@@ -79,8 +82,9 @@ impl<'a> Simulation<'a> {
             return Ok(Some(ending));
         }
         if !self.act_as_operator()? {
-            self.now = self.next_tick();
-            self.devices.advance(&mut self.cluster, self.now);
+            let now = self.next_tick();
+            self.cluster.now = now;
+            self.devices.advance(&mut self.cluster, now);
         }
         Ok(None)
     }
@@ -102,14 +106,16 @@ impl<'a> Simulation<'a> {
                 return Some(Ending::Stopped(view.rollout().reason.clone()));
             }
         }
-        if !fleet.habits.is_typical && self.is_settled() && stages::last_stage_has_passed(view.release(), &view.policy, self.now)
+        if !fleet.habits.is_typical
+            && self.is_settled()
+            && stages::last_stage_has_passed(view.release(), &view.policy, self.cluster.now)
         {
             return Some(Ending::Everybody);
         }
-        if self.now.since(START) > DURATION_MAX {
+        if self.cluster.now.since(START) > DURATION_MAX {
             return Some(Ending::Waits(format!("still running after {DURATION_MAX}")));
         }
-        if self.now < self.gives_up_at() {
+        if self.cluster.now < self.gives_up_at() {
             return None;
         }
         let stage = view.stage().map(|stage| stage.name.clone()).unwrap_or_default();
@@ -130,7 +136,7 @@ impl<'a> Simulation<'a> {
         let stage = view.stage().filter(|stage| stage.automatic_gate().is_none())?;
         let has_timers = stage.gate.is_some() || matches!(stage.exposure, Exposure::Proven(_));
         let end = START.plus(self.points.last()?.after).plus(timers(stage)).plus(self.run.fleet.install_in.1);
-        (has_timers && end > self.now).then_some(end)
+        (has_timers && end > self.cluster.now).then_some(end)
     }
 
     /// When a rollout that reaches no further device counts as waiting: well after every timer of the stage and the fleet.
@@ -151,19 +157,18 @@ impl<'a> Simulation<'a> {
         let fleet = &self.run.fleet;
         let tick = (fleet.period.min(fleet.check_interval.times(3)).as_millis() / TICKS_PER_PERIOD).max(1);
         let tick = if fleet.habits.is_typical { tick.max(fleet.check_interval.as_millis() / TICKS_PER_PERIOD) } else { tick };
-        let soonest = self.now.plus(Span::from_millis(tick).times(if self.devices.totals.reached < REACHED_FOR_LONG_TICKS {
-            1
-        } else {
-            3
-        }));
+        let soonest = self
+            .cluster
+            .now
+            .plus(Span::from_millis(tick).times(if self.devices.totals.reached < REACHED_FOR_LONG_TICKS { 1 } else { 3 }));
         let action = self.devices.agenda.next_at();
         if action.is_some_and(|at| at <= soonest) {
             return soonest;
         }
         let view = self.cluster.rollout();
-        let ramp = view.stage().and_then(|stage| view.release().next_step_at(&stage.exposure, self.now));
-        let idle_until = self.now.plus(Span::from_millis(fleet.update_max().as_millis() / IDLE_TICKS_PER_UPDATE));
-        let timers = [self.devices.agenda.next_refresh_at(), self.cluster.next_due(self.now)];
+        let ramp = view.stage().and_then(|stage| view.release().next_step_at(&stage.exposure, self.cluster.now));
+        let idle_until = self.cluster.now.plus(Span::from_millis(fleet.update_max().as_millis() / IDLE_TICKS_PER_UPDATE));
+        let timers = [self.devices.agenda.next_refresh_at(), self.cluster.next_due().filter(|next| *next > self.cluster.now)];
         let timers = timers.into_iter().flatten().min().map(|at| if fleet.habits.is_typical { at.max(idle_until) } else { at });
         let others = [action, ramp, self.manual_timers_end(), timers];
         others.into_iter().flatten().fold(self.gives_up_at(), Timestamp::min).max(soonest)
@@ -177,23 +182,23 @@ impl<'a> Simulation<'a> {
         if rollout.stage_state == StageState::AwaitingApproval {
             let number = rollout.approvals.len() + 1;
             self.manual_actions.push(format!("approval {number} of stage {name}"));
-            self.cluster.act(&format!("person-{number}"), Verb::Approve { by: None, device: None }, None, self.now)?;
+            self.cluster.act(&format!("person-{number}"), Verb::Approve { by: None, device: None }, None)?;
             return Ok(true);
         }
-        let is_growing = view.release().next_step_at(&stage.exposure, self.now).is_some();
+        let is_growing = view.release().next_step_at(&stage.exposure, self.cluster.now).is_some();
         if stage.automatic_gate().is_some() || is_growing || !self.is_settled() {
             return Ok(false);
         }
         let domain = rollout.cells.iter().find(|(_, cell)| cell.state != CellState::Passed).map(|(value, _)| value.clone());
         self.manual_actions
             .push(domain.as_ref().map_or(format!("advance of stage {name}"), |domain| format!("advance of domain {domain}")));
-        self.cluster.act("operator", Verb::Advance { domain }, Some("all devices have reported"), self.now)?;
+        self.cluster.act("operator", Verb::Advance { domain }, Some("all devices have reported"))?;
         Ok(true)
     }
 
     /// Extends the timeline if something has changed.
     fn record(&mut self) {
-        let (view, totals, after) = (self.cluster.rollout(), self.devices.totals, self.now.since(START));
+        let (view, totals, after) = (self.cluster.rollout(), self.devices.totals, self.cluster.now.since(START));
         let stage = view.stage().map_or("", |stage| stage.name.as_str());
         let (admitted, reached, harmed) = (totals.admitted, totals.reached, totals.harmed);
         if self.points.last().is_none_or(|last| last.stage != stage || (last.admitted, last.reached) != (admitted, reached)) {
@@ -206,14 +211,33 @@ impl<'a> Simulation<'a> {
 
     fn report(mut self, ending: Ending) -> Report {
         let held = tidegate_machine::stopped_slices::of(self.cluster.state.catalog(), &self.cluster.release);
-        let status =
-            if ending == Ending::Everybody && held.is_empty() { Vec::new() } else { self.cluster.progress(self.now).waits };
-        let Self { mut points, manual_actions, holds, now, devices, .. } = self;
+        let (release, now) = (self.cluster.release.clone(), self.cluster.now);
+        let progress = (ending != Ending::Everybody || !held.is_empty()).then(|| self.cluster.progress(&release)).flatten();
+        let status = progress.map(|progress| progress.waits).unwrap_or_default();
+        let Self { mut points, manual_actions, holds, devices, .. } = self;
         // The end is a point of its own, whether or not something changed then.
         let last = points.last().cloned().map(|last| Point { after: now.since(START), ..last });
         points.extend(last.filter(|last| points.last() != Some(last)));
         let reached_at_tenth_failure = devices.totals.reached_at_tenth_failure;
         Report { ending, points, held, manual_actions, holds, status, reached_at_tenth_failure }
+    }
+}
+
+impl Driver for Simulation<'_> {
+    fn cluster(&mut self) -> &mut tidegate_virtual::Cluster {
+        &mut self.cluster
+    }
+
+    fn round(&mut self) -> Vec<Command> {
+        let now = self.cluster.now;
+        self.devices.follow(&mut self.cluster, &std::mem::take(&mut self.joined), now);
+        let commands = self.cluster.due();
+        for command in &commands {
+            if let Command::ControllerStep(ControllerStep { step: StepAction::Admit { devices, .. }, .. }) = command {
+                self.joined.extend(devices.iter().cloned());
+            }
+        }
+        commands
     }
 }
 
@@ -232,7 +256,7 @@ fn timers(stage: &Stage) -> Span {
 mod tests {
     use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
     use tidegate_manifest::Source;
-    use tidegate_model::{DeviceKey, Spec};
+    use tidegate_model::Spec;
 
     use super::*;
     use crate::targets::Scenario;
@@ -256,7 +280,8 @@ mod tests {
     }
 
     /// Compares the simulator's offers with the decisions of a node. Returns how many devices were refused and offered the release.
-    fn compare_offers(Simulation { run, cluster, now, .. }: &Simulation<'_>) -> [u64; 2] {
+    fn compare_offers(Simulation { run, cluster, .. }: &Simulation<'_>) -> [u64; 2] {
+        let now = &cluster.now;
         let snapshot = Snapshot::of(cluster.state.catalog(), Stamp { config_version: 1, epoch: 1, applied_index: 1 });
         let (rollout, mut counts) = (cluster.rollout().rollout(), [0; 2]);
         let simulated = (0..20).map(|index| DeviceKey::new(&format!("{index}-0")).unwrap());

@@ -14,7 +14,7 @@ use toml::{Table, Value};
 use crate::workspace::{manifest, manifests};
 
 /// Crates without I/O, clock, randomness, tasks, logs and metrics.
-pub const PURE: [&str; 10] = [
+pub const PURE: [&str; 11] = [
     "tidegate-model",
     "tidegate-machine",
     "tidegate-eligibility",
@@ -24,6 +24,7 @@ pub const PURE: [&str; 10] = [
     "tidegate-proto",
     "tidegate-manifest",
     "tidegate-planning",
+    "tidegate-virtual",
     "tidegate-scenario",
 ];
 

@@ -1,7 +1,8 @@
 //! Checks shared by the steps that write.
 
+use tidegate_virtual::NoConvergence;
+
 use crate::report::Mismatch;
-use crate::world::NoConvergence;
 
 pub(super) fn converged(result: Result<(), NoConvergence>) -> Result<(), Mismatch> {
     result.map_err(|stuck| Mismatch::new("the controller converges", stuck.to_string()))

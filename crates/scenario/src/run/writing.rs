@@ -5,6 +5,7 @@ use tidegate_machine::{Outcome, Rejection};
 use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
 use tidegate_model::{Command, Delete};
+use tidegate_virtual::Driver as _;
 
 use super::verify::{converged, verify_write};
 use super::{objects, precedence};
@@ -26,7 +27,7 @@ pub(super) fn objects(world: &mut World, scenario: &Scenario) -> Result<String, 
             summary(result.map_err(refused)?)
         }
     };
-    converged(world.settle())?;
+    converged(world.converge())?;
     Ok(actual)
 }
 

@@ -138,6 +138,7 @@ impl Status<'_> {
             | Cause::WaitlistOnline
             | Cause::Overtaken
             | Cause::RequiredRelease
+            | Cause::DevicesFailed
             | Cause::DevicesHeld
             | Cause::Window
             | Cause::Pinned

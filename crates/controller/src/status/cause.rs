@@ -138,6 +138,8 @@ named_enum! {
         Overtaken = "OVERTAKEN",
         /// Devices cannot get past an earlier required release that is not offered.
         RequiredRelease = "REQUIRED_RELEASE",
+        /// Some devices have failed it, and are not offered it again.
+        DevicesFailed = "DEVICES_FAILED",
         /// A hold covers some devices.
         DevicesHeld = "DEVICES_HELD",
         /// A maintenance window limits when devices get it.
@@ -234,6 +236,7 @@ impl Cause {
             | Self::WaitlistOnline
             | Self::Overtaken
             | Self::RequiredRelease
+            | Self::DevicesFailed
             | Self::DevicesHeld
             | Self::Window
             | Self::Pinned

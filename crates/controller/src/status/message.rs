@@ -162,6 +162,7 @@ impl Status<'_> {
             ),
             Cause::Overtaken => format!("It continues behind {id}, until that has finished. Devices that skip it are not counted."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
+            Cause::DevicesFailed => "It is not offered again to the devices that have failed it; see `tidegate get failures`.".into(),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
             Cause::Window => {
                 let opens = self.window_opens_at().map(|at| format!("; it opens {}", when(at))).unwrap_or_default();

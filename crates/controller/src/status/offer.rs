@@ -2,6 +2,7 @@
 
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{missed_by_revert, needs_monitoring};
+use tidegate_fleet::index::min_key;
 use tidegate_machine::ReasonCode;
 use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger, continuous, waitlist};
 
@@ -31,6 +32,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
         (Cause::ReportsUnavailable, (inputs.is_withheld)(&inputs.catalog, release)),
         (Cause::Waitlist, waitlist::of(release, &status.policy).is_some() || waitlist::is_carried(release, &status.policy)),
         (Cause::Failing, inputs.is_failing(release)),
+        (Cause::DevicesFailed, has_failed_devices(inputs, release)),
         (Cause::NeedsUser, release.install_mode != InstallMode::Auto),
     ];
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
@@ -38,6 +40,14 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     let newer = successor(inputs, release).filter(|_| continuous::is_overtaken(release, &status.policy));
     conditions.extend(newer.map(|newer| Cause::Overtaken.by(newer)));
     conditions
+}
+
+/// Whether the release is on offer, and a failure keeps it from a device.
+fn has_failed_devices(inputs: &Statuses, release: &Release) -> bool {
+    let failures = inputs.catalog.failures().range((release.bundle.clone(), min_key())..);
+    let mut own = failures.take_while(|((bundle, _), _)| *bundle == release.bundle);
+    matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed)
+        && own.any(|(_, failure)| failure.body.is_in_force(inputs.now))
 }
 
 /// The next release that is not withdrawn.

@@ -41,7 +41,12 @@ pub(crate) fn completes_at(view: &RolloutView<'_>) -> Option<Timestamp> {
 
 /// The followers that lack this completed release: one step for each.
 pub(crate) fn followers(catalog: &Catalog, release: &Release) -> Vec<StepAction> {
-    if release.rollout.state != RolloutState::Completed || !release.linked || release.disabled || release.dead_end {
+    if release.rollout.state != RolloutState::Completed
+        || !release.linked
+        || release.disabled
+        || release.dead_end
+        || release.rollout.is_closed()
+    {
         return Vec::new();
     }
     let Some(product) = catalog.products().get(&release.product) else { return Vec::new() };

@@ -92,7 +92,9 @@ pub(crate) fn is_lost(fleet_state: &FleetState, view: &RolloutView<'_>, device: 
         return false;
     };
     let is_overdue = |usual| absent_at(checks.last_at, usual, CONTROL_OVERDUE_INTERVALS, log_interval) <= now;
-    seen.runs.as_ref() == Some(&release.id)
+    // After completion, its checks are logged only for a waitlist.
+    view.is_watched()
+        && seen.runs.as_ref() == Some(&release.id)
         && checks.cadence.usual().is_some_and(is_overdue)
         && contact_samples(fleet_state, &release.product).contains(device, release.rollout.salt)
 }

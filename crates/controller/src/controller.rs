@@ -75,6 +75,7 @@ impl Controller {
     }
 
     /// The same for a tool that records no checks either: it takes every device that reports on a release to have had its offer.
+    /// No device can ask it for a slot, so it opens the share of a stage at once.
     #[must_use]
     pub fn without_checks() -> Self {
         let mut controller = Self::offline();

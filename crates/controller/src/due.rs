@@ -7,7 +7,7 @@ use tidegate_machine::settings::SAFE_DEFAULTS;
 use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{
     Catalog, CellState, CohortId, Command, Evidence, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
-    StepAction, Stored, Timestamp, Version, continuous, late_pacing, waitlist,
+    StepAction, Stored, Timestamp, Version, continuous, late_pacing,
 };
 
 use crate::device_reports::DeviceReports;
@@ -128,6 +128,9 @@ impl<'a> Round<'a> {
         if !view.is_running(self.now) {
             return None;
         }
+        if self.reports.ledgers.assumes_offers && view.fills_share() {
+            return Some(view.command(StepAction::EndPacing));
+        }
         if let Some(step) = self.freezes.step(view, self.reports.ledgers.outage, self.now) {
             return Some(view.command(step));
         }
@@ -149,7 +152,9 @@ impl<'a> Round<'a> {
         // Boards open before the last gate passes, so that their devices are never denied in between.
         let passes = matches!(judged, Some(StepAction::Pass { .. }));
         let boards = passes.then(|| self.reports.slots(view)?.open_boards()).flatten();
-        let judged = boards.or(judged.map(|step| self.with_evidence(view, step, &counted)));
+        // The rest of a share that is larger than a roster must bake too.
+        let rest = (passes && view.fills_share() && !view.has_free_slot()).then_some(StepAction::EndPacing);
+        let judged = rest.or(boards).or(judged.map(|step| self.with_evidence(view, step, &counted)));
         let held = || self.mark_held(view, &counted, is_frozen);
         let step = if is_frozen || has_failed(&judged) {
             judged.or_else(held)
@@ -171,7 +176,7 @@ impl<'a> Round<'a> {
             let hold = slice_stop::due(self.reports, view, &counted);
             return hold.or_else(|| Some(view.command(self.with_evidence(view, failure, &counted))));
         }
-        let step = if (view.is_watched() || late_pacing::is_in_force(view.rollout())) && !self.is_suspended(view) {
+        let step = if !self.is_suspended(view) {
             self.roster_step(view, &counted).or_else(|| self.mark_held(view, &counted, false))
         } else {
             // No slot is given during a grace period, so new devices go on the waitlist, which status names.
@@ -183,6 +188,11 @@ impl<'a> Round<'a> {
 
     /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query or a metric is in doubt.
     fn roster_step(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
+        let is_paced = view.is_watched() || late_pacing::is_in_force(view.rollout());
+        let must_close = || self.reports.slots(view).is_some_and(|slots| slots.observed.closes_stage());
+        if !is_paced || view.is_past_stages() && (view.rollout().is_closed() || must_close()) {
+            return None;
+        }
         let step = self.reports.roster_step(view, &counted.stage);
         // Ending the waitlist admits its devices.
         step.filter(|step| matches!(step, StepAction::Dismiss(_)) || !counted.stage.awaits_signal())
@@ -266,10 +276,8 @@ impl<'a> Round<'a> {
         let closes = held.as_ref().is_some_and(held::Diagnosis::closes_stage);
         let is_recorded =
             held.as_ref().map(held::Diagnosis::cause) == recorded && (is_frozen || closes == view.rollout().is_closed());
-        let can_be_held = match waitlist::of(view.release(), &view.policy) {
-            Some(_) => !is_frozen && view.rollout().frozen_since.is_none(),
-            None => view.is_stage_open(),
-        };
+        let can_be_held =
+            if view.is_past_stages() { !is_frozen && view.rollout().frozen_since.is_none() } else { view.is_stage_open() };
         (can_be_held && !is_recorded)
             .then(|| StepAction::SetHeld(held.map(|held| held.with_advice(self.catalog, view.release()))))
     }

@@ -40,7 +40,6 @@ pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::observed::{Observed, Outlook};
 pub(crate) use self::overtaken::Overtaken;
 pub(crate) use self::slots::Slots;
-pub use self::slots::canaries;
 pub(crate) use self::standing::{Proof, Stall, Standing};
 pub(crate) use self::statistics::Tests;
 pub(crate) use self::summary::{

@@ -62,6 +62,9 @@ pub(crate) struct GateCounts {
     pub(crate) mostly_waits: bool,
     /// Whether the failures so far are likelier for a bad release than for a good one.
     pub(crate) looks_bad: bool,
+    /// Whether the stage needs no more bake: every admitted device has finished, none has crashed, and those that have run the release
+    /// for a soak and a deadline pass the test by themselves.
+    pub(crate) has_baked: bool,
     /// Whether proof earns no slots for now.
     pub(crate) is_braked: bool,
     /// What the gate's tests make of all this.

@@ -5,7 +5,7 @@ use tidegate_fleet::facts::VERSION_ATTRIBUTE;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_machine::rollback;
 use tidegate_model::{
-    Catalog, GateTest, Held, HeldCause, Lack, Release, RolloutState, Signal, StageState, Timestamp, continuous, pacing, waitlist,
+    Catalog, GateTest, Held, HeldCause, Lack, Release, RolloutState, Signal, Timestamp, continuous, pacing, waitlist,
 };
 
 use crate::device_reports::DeviceReports;
@@ -61,8 +61,8 @@ pub(crate) fn held(
     is_frozen: bool,
 ) -> Option<Diagnosis> {
     let now = reports.now;
-    if view.rollout().stage_state == StageState::Passed && !is_frozen {
-        return held_waitlist(reports, view, &counted.stage);
+    if view.is_past_stages() && !is_frozen {
+        return closing(reports, view, &counted.stage).or_else(|| held_waitlist(reports, view, &counted.stage));
     }
     if !view.is_running(now) {
         return None;
@@ -71,9 +71,8 @@ pub(crate) fn held(
         return quota::held(reports.catalog, &view.release().id).map(|held| Diagnosis { held, suspicion: None });
     }
     let summary = reports.ledgers.get(view.release()).map(Ledger::summary);
-    if view.can_close() && view.is_stage_open() && reports.slots(view).is_some_and(|slots| slots.observed.closes_stage()) {
-        let Diagnosis { held, suspicion } = describe(view, None, &counted.stage, summary?);
-        return Some(Diagnosis { held: Held { cause: HeldCause::NoReports, signal: Signal::Contact, ..held }, suspicion });
+    if let Some(closing) = closing(reports, view, &counted.stage).filter(|_| view.is_stage_open()) {
+        return Some(closing);
     }
     if lacks_query(view, counted, now) {
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
@@ -114,7 +113,18 @@ pub(crate) fn held(
     Some(describe(view, target.domain, &counted.of(target.domain), summary.unwrap_or(&Summary::default())))
 }
 
-/// After the last stage, only a waitlist can be held: by the devices that have lost contact or do not finish.
+/// The hold that keeps the release from the devices without a slot, while most of the updated ones are missing.
+fn closing(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Diagnosis> {
+    let is_offered = matches!(view.rollout().state, RolloutState::Active | RolloutState::Completed);
+    reports.slots(view).filter(|slots| is_offered && slots.observed.closes_stage())?;
+    let Diagnosis { mut held, suspicion } = describe(view, None, counts, reports.ledgers.get(view.release())?.summary());
+    if view.is_past_stages() {
+        held.message += &format!(". If they are retired, run `tidegate rollout advance {} --reason TEXT`", view.release().id);
+    }
+    Some(Diagnosis { held: Held { cause: HeldCause::NoReports, signal: Signal::Contact, ..held }, suspicion })
+}
+
+/// A waitlist is held by the devices that have lost contact or do not finish.
 fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Diagnosis> {
     waitlist::of(view.release(), &view.policy).filter(|_| view.rollout().state != RolloutState::Paused)?;
     let ledger = reports.ledgers.get(view.release())?;

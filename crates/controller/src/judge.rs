@@ -82,7 +82,7 @@ impl GateTarget<'_> {
     pub(crate) fn verdict(&self, view: &RolloutView<'_>, counts: &GateCounts, now: Timestamp) -> Verdict {
         let bake_state = match self.bake_ends_at() {
             None => BakeState::Open,
-            Some(ends_at) if now < ends_at => BakeState::Baking,
+            Some(ends_at) if now < ends_at && !counts.has_baked => BakeState::Baking,
             Some(_) => BakeState::Baked,
         };
         let findings = if self.is_tested { &counts.findings[..] } else { &[] };

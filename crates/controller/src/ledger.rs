@@ -102,6 +102,8 @@ pub(crate) struct Summary {
     pub(crate) cell_populations: BTreeMap<String, Population>,
     /// Devices that may be on the roster, whether or not they are.
     pub(crate) roster_members: u64,
+    /// Of these, devices beyond the share that the stage fills.
+    pub(crate) beyond_share: u64,
     /// Devices on the roster that have been healthy for the soak.
     pub(crate) proven: u64,
     /// Devices that have checked since the stage opened, but not while they had a slot.
@@ -125,6 +127,8 @@ pub(crate) struct Candidate<'a> {
     pub(crate) traits: [Option<&'a str>; TRAITS_MAX],
     /// Whether it has checked since the stage opened.
     pub(crate) is_present: bool,
+    /// False if it is beyond the share that the stage fills.
+    pub(crate) is_in_share: bool,
     pub(crate) claim: Claim,
 }
 
@@ -283,7 +287,8 @@ impl Ledger {
 
     fn candidate<'a>(&'a self, key: &'a DeviceKey, is_new: bool, details: &Details) -> Candidate<'a> {
         let (slices, traits) = (details.slices.resolve(&self.labels), self.labels.texts(&details.traits));
-        Candidate { key, is_new, slices, traits, is_present: details.is_present, claim: details.claim }
+        let Details { is_present, is_in_share, claim, .. } = *details;
+        Candidate { key, is_new, slices, traits, is_present, is_in_share, claim }
     }
 
     /// When a step may next become due without a new report.

@@ -55,7 +55,7 @@ mod update_slots;
 pub use contact::{awaits_check, is_informative};
 pub use controller::{Controller, Lookup, has_counters, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
-pub use engine::{Finding, Limit, Reading, TestVerdict, canaries};
+pub use engine::{Finding, Limit, Reading, TestVerdict};
 pub use explain::{CellProgress, Progress, StageProgress, explain};
 pub use gate::{Verdict, requires_devices};
 pub use gate_counts::Counts;

@@ -79,8 +79,6 @@ pub const CONTROL_GONE_INTERVALS: u64 = 5;
 pub const LOST_AFTER_DEADLINES: u64 = 5;
 /// A lease lasts at least this fraction of the stage's age, so that devices that check rarely get their turn.
 pub const LEASES_PER_STAGE_AGE: u64 = 4;
-/// A paced roster starts with at most one in this many known devices: a third of the active ones, if half are active.
-pub const FIRST_KNOWN_PART: u64 = 6;
 /// A paced roster grows by at least this fraction of its size while more devices soak, because each step rewrites all of it.
 pub const GROWTH_PART_MIN: usize = 16;
 /// The attribute by which a gate tests and admits devices separately.

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::sync::OnceLock;
 
 use tidegate_model::{
-    Catalog, Command, ControllerStep, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction, Stored,
-    Timestamp, Urgency, continuous, late_pacing, pacing, policy_of, waitlist,
+    Basis, Catalog, Command, ControllerStep, Exposure, Policy, Ppm, Release, Rollout, RolloutState, Span, Stage, StageState,
+    StepAction, Stored, Timestamp, Urgency, continuous, pacing, policy_of, waitlist,
 };
 
 /// A release with its effective policy.
@@ -41,13 +41,30 @@ impl<'a> RolloutView<'a> {
     pub fn stage(&self) -> Option<&Stage> {
         let stage = self.policy.stages.get(self.index())?;
         let opened = self.opened.get_or_init(|| {
-            let exposure = match self.rollout().late_pacing {
-                Some(_) => late_pacing::exposure(stage),
-                None => pacing::current_exposure(self.release(), &self.policy)?.clone(),
+            let exposure = if self.rollout().late_pacing.is_some() || self.fills_share() {
+                Exposure::Proven(pacing::pace(stage))
+            } else {
+                pacing::current_exposure(self.release(), &self.policy)?.clone()
             };
             (exposure != stage.exposure).then(|| Box::new(Stage { exposure, ..stage.clone() }))
         });
         Some(opened.as_deref().unwrap_or(stage))
+    }
+
+    /// Whether the open stage fills a share in steps.
+    pub(crate) fn fills_share(&self) -> bool {
+        pacing::fills_share(self.release(), &self.policy)
+    }
+
+    /// Whether its roster can take another device.
+    pub(crate) fn has_free_slot(&self) -> bool {
+        self.rollout().admitted.len() + self.rollout().dismissed.len() < crate::limits::ROSTER_KEYS_MAX
+    }
+
+    /// The share that it fills, unless that is all targets.
+    pub(crate) fn filled_share(&self) -> Option<(Ppm, Basis)> {
+        let Exposure::Percent { share, basis } = self.policy.stages.get(self.index())?.exposure else { return None };
+        (share != Ppm::EVERYBODY && self.fills_share()).then_some((share, basis))
     }
 
     fn index(&self) -> usize {
@@ -71,7 +88,7 @@ impl<'a> RolloutView<'a> {
 
     /// Whether the targets of the current stage stay paced after the last gate.
     pub(crate) fn paces_late(&self) -> bool {
-        late_pacing::is_part_of(&self.policy)
+        pacing::outlasts_last_gate(&self.policy)
             && self.stage().zip(self.policy.stages.last()).is_some_and(|(own, last)| own.selector == last.selector)
     }
 
@@ -85,11 +102,15 @@ impl<'a> RolloutView<'a> {
         continuous::has_gate(self.release(), &self.policy)
     }
 
-    /// Whether a hold of its current stage can keep the release from all devices without a slot.
+    /// Whether a hold can keep the release from all devices without a slot.
     pub(crate) fn can_close(&self) -> bool {
-        let is_judged =
-            self.stage().and_then(Stage::automatic_gate).is_some() && self.rollout().stage_state != StageState::Passed;
-        is_judged && self.has_stages() && self.release().urgency == Urgency::Normal
+        let is_judged = self.stage().and_then(Stage::automatic_gate).is_some() && self.has_stages();
+        (is_judged || self.is_past_stages()) && self.release().urgency == Urgency::Normal
+    }
+
+    /// Whether its last stage has passed, or it has completed without that.
+    pub(crate) fn is_past_stages(&self) -> bool {
+        self.rollout().stage_state == StageState::Passed || self.rollout().was_completed
     }
 
     /// Whether any of its stages has a gate.

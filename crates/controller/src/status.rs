@@ -141,7 +141,7 @@ impl Statuses {
     #[must_use]
     pub fn of<'a>(&'a self, release: &'a Release, counters: Option<&Counters>) -> Status<'a> {
         let is_active = release.rollout.state == RolloutState::Active;
-        let has_passed = release.rollout.stage_state == StageState::Passed;
+        let has_passed = release.rollout.stage_state == StageState::Passed || release.rollout.was_completed;
         let name = ObjectRef::Release(release.id.clone());
         let (open, stale): (Vec<_>, Vec<_>) = (self.trust.open_proposals(self.now).filter(|it| it.objects.contains(&name)))
             .partition(|it| it.command.as_ref().is_none_or(|command| rollback::refusal_of(&self.catalog, command).is_none()));

@@ -34,7 +34,7 @@ fn the_estimated_finish_stays_within_an_eighth_of_the_duration() {
         let (mut fleet, mut estimates) = (Fleet::new(size).polling().introduced(), Vec::new());
         while !fleet.runner.release("r1").rollout.was_completed {
             assert!(fleet.secs < 24 * HOUR, "{}", fleet.status());
-            let Runner { controller, state, fleet_state, now, .. } = &mut fleet.runner;
+            let tidegate_virtual::Cluster { controller, state, fleet_state, now, .. } = &mut fleet.runner.cluster;
             let remaining = controller.counters(state, fleet_state, &[release_id("r1")], *now)[&release_id("r1")].remaining;
             estimates.extend(remaining.map(|remaining| fleet.secs + remaining.as_millis() / 1_000));
             fleet.play_steps(1, |_| SUCCEEDS);
@@ -95,7 +95,7 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
             "{named}"
         );
         assert!(named.ends_with("after they had reported success"), "{named}");
-        let Runner { state, fleet_state, now, .. } = &fleet.runner;
+        let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &fleet.runner.cluster;
         let outcomes = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
     }
@@ -109,7 +109,7 @@ fn the_canaries_of_a_fleet_that_has_just_connected_must_check_like_the_others() 
         fleet.play(12, |_| IS_CUT_OFF);
         assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)), "{}", fleet.status());
         assert!(fleet.status().contains(&format!("{canaries} missing")) && fleet.status().contains("missing or silent devices"));
-        let Runner { state, fleet_state, now, .. } = &fleet.runner;
+        let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &fleet.runner.cluster;
         let outcomes = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
         let mut fleet = fresh();
@@ -184,7 +184,7 @@ fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
     const IS_BRICKED: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
     let mut fleet = Fleet::new(60);
     assert!(fleet.play(3, |_| IS_BRICKED).status().contains("10 missing"), "{}", fleet.status());
-    let Runner { state, fleet_state, now, .. } = &fleet.runner;
+    let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &fleet.runner.cluster;
     let counts = &count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap().counts[0];
     assert_eq!((counts.installing, counts.silent), (0, 10));
 }
@@ -437,7 +437,7 @@ fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return()
     assert!(message.contains("stopped checking after the release worked on them, and 0 of"), "{message}");
     assert!(message.contains("succeeded at first") && !message.contains("healthy"), "{message}");
     assert!(fleet.status().contains("missing or silent devices include d"), "{}", fleet.status());
-    let Runner { state, fleet_state, now, .. } = &fleet.runner;
+    let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &fleet.runner.cluster;
     let outcomes = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), None, *now).unwrap().counts;
     assert!(outcomes.iter().map(|counts| counts.silent).sum::<u64>() >= 3, "{outcomes:?}");
     fleet.play(16, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
@@ -553,7 +553,7 @@ fn a_longer_measured_interval_does_not_end_a_hold() {
     let mut fleet = Fleet::new(100);
     fleet.play(4, |turn| if turn < 2 { SUCCEEDS } else { &[(0, Act::Report(Downloading))] });
     assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
-    let Runner { state, fleet_state, now, controller, .. } = &mut fleet.runner;
+    let tidegate_virtual::Cluster { state, fleet_state, now, controller, .. } = &mut fleet.runner.cluster;
     for device in 0..100 {
         let known = fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
         let timing = Some(CheckTiming { at: *now, interval: Some(Span::from_secs(9 * HOUR)) });
@@ -672,8 +672,8 @@ fn the_check_that_got_a_revert_does_not_undo_it_if_its_node_is_slightly_ahead() 
 #[test]
 fn a_stage_without_slots_offers_nothing_while_its_updated_devices_are_missing_and_goes_on_when_they_return() {
     const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (6 * HOUR, Act::GoOnline)];
-    let share = crate::sequential::policy(crate::support::percent(90, tidegate_model::Basis::Hash), &crate::sequential::gate());
-    for (policy, is_advanced) in [(crate::sequential::built_in(), true), (share, false)] {
+    let at_once = crate::sequential::policy(tidegate_model::Exposure::All, &crate::sequential::gate());
+    for (policy, is_advanced) in [(crate::sequential::built_in(), true), (at_once, false)] {
         let mut fleet = Fleet::with(policy, 60).introduced();
         if is_advanced {
             fleet.runner.act_because("r1", crate::support::ADVANCE, "urgent");
@@ -700,4 +700,27 @@ fn the_second_stage_waits_for_no_bake_of_its_own() {
         assert!(fleet.play_steps(1, |_| SUCCEEDS).secs < 24 * HOUR, "{}", fleet.status());
     }
     fleet.runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn a_rollout_ends_with_its_last_update_once_enough_devices_have_baked() {
+    for (size, waits) in [(300, false), (100, true), (12, true)] {
+        let mut fleet = Fleet::new(size).introduced();
+        while fleet.offered.len() < size {
+            assert!(fleet.play_steps(1, |_| SUCCEEDS).secs < 24 * HOUR, "{}", fleet.status());
+        }
+        assert_eq!(fleet.runner.release("r1").rollout.was_completed, !waits, "{size}: {}", fleet.status());
+        fleet.play(2, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    }
+}
+
+#[test]
+fn a_rollout_keeps_its_bake_while_a_device_installs() {
+    const IS_SLOW: Script = &[(0, Act::Report(tidegate_fleet::EventKind::Installing)), (2 * STEP, Act::Report(Succeeded))];
+    let mut fleet = Fleet::new(300).introduced();
+    while fleet.offered.len() < 300 {
+        assert!(fleet.play_steps(1, |turn| if turn == 299 { IS_SLOW } else { SUCCEEDS }).secs < 24 * HOUR, "{}", fleet.status());
+    }
+    fleet.runner.expect("r1", "Active canary BAKING");
+    fleet.play_steps(2, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
 }

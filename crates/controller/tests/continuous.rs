@@ -317,7 +317,11 @@ fn stacked(releases: u8) -> Runner {
 fn stacked_releases_that_all_brick_devices_take_two_more_each() {
     let (mut runner, mut bricked) = (stacked(4), BTreeSet::new());
     assert_eq!(rosters(&runner), [10, 2, 2, 2]);
-    let progress = runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r4"), runner.now).unwrap();
+    let progress = runner
+        .cluster
+        .controller
+        .explain(&runner.cluster.state, &runner.cluster.fleet_state, &release_id("r4"), runner.cluster.now)
+        .unwrap();
     assert!(progress.waits.iter().any(|line| line.contains("until it or r3 has a proven device")), "{progress:?}");
     for id in ["r1", "r2", "r3", "r4"].repeat(4) {
         install(&mut runner, id, &mut bricked, Rebooting);
@@ -384,7 +388,11 @@ fn stacked_releases_share_the_canaries_of_a_slice_that_neither_has_proven() {
     assert_eq!(boxers_on(2, "r2"), 2);
     runner.offered(100, "r2").range(50..).for_each(|boxer| _ = runner.reports(*boxer, "r2", Rebooting, ""));
     wait(&mut runner, HOUR + 60).sees(50..100, &[("model", "boxer")]);
-    let progress = runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r2"), runner.now).unwrap();
+    let progress = runner
+        .cluster
+        .controller
+        .explain(&runner.cluster.state, &runner.cluster.fleet_state, &release_id("r2"), runner.cluster.now)
+        .unwrap();
     assert!(progress.waits.iter().any(|line| line.starts_with("model boxer: only 2 devices")), "{progress:?}");
 }
 

@@ -40,7 +40,7 @@ impl Fleet {
             offered,
             timing: None,
         };
-        self.runner.fleet_state.record_sighting(&check, self.runner.now);
+        self.runner.record(&check);
     }
 
     fn deploy(&mut self) -> &mut Self {

@@ -45,7 +45,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
             };
             if tidegate_controller::is_informative(&runner.fleet_state, runner.state.catalog(), &sighting, runner.now, u64::MAX) {
                 *logged += usize::from(age.is_some());
-                runner.fleet_state.record_sighting(&sighting, runner.now);
+                runner.record(&sighting);
             }
             if sighting.offered.is_some() {
                 runner.notes(device, "r1", Succeeded, "");
@@ -148,7 +148,7 @@ fn the_check_that_got_the_offer_is_the_baseline_also_if_the_success_is_logged_be
                 offered: runs.is_none().then(|| release_id("r1")),
                 timing: Some(CheckTiming { at: runner.now, interval: None }),
             };
-            runner.fleet_state.record_sighting(&sighting, runner.now);
+            runner.record(&sighting);
         };
         runner.notes(canary, "r1", Succeeded, "");
         check(&mut runner, None, first);

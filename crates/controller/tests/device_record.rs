@@ -37,7 +37,7 @@ fn check(runner: &mut Runner, name: &str, version: &str, attributes: &[(&str, &s
     {
         runner.fleet_state.record_sighting(&sighting, now);
     }
-    inferred.iter().for_each(|event| _ = runner.take_in(event));
+    inferred.iter().for_each(|event| _ = runner.ingest(event));
 }
 
 fn runs(runner: &Runner, name: &str) -> String {
@@ -299,7 +299,7 @@ proptest! {
                 3 => _ = runner.reported(number..number + 1, "r1", KINDS[choice]),
                 4 => _ = runner.apply(vec![Spec::Device(device(&name, None, &[("env", env)]))]),
                 5 => _ = runner.apply(vec![Spec::Cohort(Cohort { rules: vec![of_env(env)], ..cohort("other") })]),
-                6 => runner.fleet_state.remove_devices(&os(), &[key(&name)], None, runner.now),
+                6 => runner.cluster.fleet_state.remove_devices(&os(), &[key(&name)], None, runner.cluster.now),
                 7 => runner.now = runner.now.plus(Span::from_secs([1, 600, 20 * HOUR][choice])),
                 _ => census.advance(runner.state.catalog(), &runner.fleet_state, runner.now, rows_max),
             }

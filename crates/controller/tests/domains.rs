@@ -92,7 +92,7 @@ fn g_70_two_cells_that_fail_at_once_are_one_transition() {
     let version = runner.version("r1");
     for (id, device) in [("a", "d0"), ("b", "d2")] {
         let event = crate::support::event(id, device, "r1", Failed, runner.now);
-        runner.take_in(&event);
+        runner.ingest(&event);
     }
     runner.settle();
     runner.expect("r1", "Paused domains - GATE_FAILED");

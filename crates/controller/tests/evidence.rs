@@ -116,7 +116,7 @@ fn attribution_is_fixed_at_ingestion() {
     assert_eq!(about.as_ref().and_then(|about| about.stage), Some(0));
     let mut elsewhere = FleetState::new();
     elsewhere.record(&failed, about.as_ref(), runner.now);
-    runner.take_in(&failed);
+    runner.ingest(&failed);
     assert_eq!(rows(&elsewhere), rows(&runner.fleet_state));
 }
 
@@ -191,7 +191,7 @@ fn totals_survive_the_eviction_of_attempts() {
     assert_eq!((sum(|of| of.attempted), sum(|of| of.succeeded), sum(|of| of.running)), (6, 4, 1));
     assert_eq!((sum(|of| of.failed), sum(|of| of.rolled_back)), (1, 1));
     runner.act("r1", WITHDRAW);
-    runner.fleet_state.remove_devices(&os(), &[key("d3")], None, runner.now);
+    runner.cluster.fleet_state.remove_devices(&os(), &[key("d3")], None, runner.cluster.now);
     assert_eq!(runner.fleet_state.outcomes(&release_id("r1")), outcomes);
     runner.fleet_state.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
     assert_eq!(runner.fleet_state.outcomes(&release_id("r1")), outcomes);

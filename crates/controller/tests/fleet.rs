@@ -160,7 +160,7 @@ impl Fleet {
     }
 
     pub fn succeeded_and_silent(&self) -> (u64, u64) {
-        let Runner { state, fleet_state, now, .. } = &self.runner;
+        let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &self.runner.cluster;
         let counts = count_outcomes(state.catalog(), fleet_state, &release_id(self.release), None, *now).unwrap().counts;
         counts.iter().fold((0, 0), |sum, it| (sum.0 + it.succeeded, sum.1 + it.silent))
     }

@@ -122,7 +122,7 @@ fn g_75_a_new_problem_is_reported_and_an_acknowledged_failure_resumes_at_the_sam
     let before = runner.offered(40, "r1");
     let mut crash = event("x", &format!("d{}", before.first().unwrap()), "r1", Failed, runner.now);
     crash.code = "SIGSEGV in modem".to_owned();
-    assert_eq!(runner.take_in(&crash), IngestResult::Counted);
+    assert_eq!(runner.ingest(&crash), IngestResult::Counted);
     runner.settle();
     runner.expect("r1", "Paused some - GATE_FAILED");
     assert_eq!(runner.explain("r1").new_codes, [("SIGSEGV in modem".to_owned(), 1)]);
@@ -247,8 +247,8 @@ fn g_95_a_repeated_event_counts_once() {
     let gate = Gate { max_failures: Some(2), bake: minutes(1), ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
     let failed = event("same", "d1", "r1", Failed, runner.now);
-    assert_eq!(runner.take_in(&failed), IngestResult::Counted);
-    assert_eq!(runner.take_in(&failed), IngestResult::Duplicate);
+    assert_eq!(runner.ingest(&failed), IngestResult::Counted);
+    assert_eq!(runner.ingest(&failed), IngestResult::Duplicate);
     runner.settle();
     assert_eq!(runner.explain("r1").counts.failed, 1);
 }
@@ -259,7 +259,7 @@ fn a_clock_that_was_years_ahead_does_not_silence_its_device_for_ever() {
     let mut runner = Runner::with(canary("r1", gate));
     let mut reports = |id: &str, kind, at| {
         let reported = event(id, "d1", "r1", kind, at);
-        runner.take_in(&reported);
+        runner.ingest(&reported);
         let counts = runner.explain("r1").counts;
         (counts.succeeded, counts.failed)
     };
@@ -347,7 +347,7 @@ proptest! {
         let see = |events: &[tidegate_fleet::Event]| {
             let mut runner = base.clone();
             for event in events {
-                runner.take_in(event);
+                runner.ingest(event);
             }
             let progress = runner.explain("r1");
             runner.settle();

@@ -33,7 +33,11 @@ fn a_deadline_that_ends_in_an_outage_waits_for_the_longest_backoff_of_an_agent()
     for (length, grace) in [(20, 75), (240, 515), (HOUR, HOUR + 35)] {
         let (mut runner, end) = (installing(), HOUR - 10 + length);
         outage(&mut runner, HOUR - 10, end).at(end + grace - 1).expect("r1", RUNNING);
-        let progress = runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r1"), runner.now).unwrap();
+        let progress = runner
+            .cluster
+            .controller
+            .explain(&runner.cluster.state, &runner.cluster.fleet_state, &release_id("r1"), runner.cluster.now)
+            .unwrap();
         assert_eq!(progress.counts.failed, 0);
         assert!(progress.waits[0].contains(&format!("until {}", after(end + grace))), "{:?}", progress.waits);
         runner.clone().reported(0..2, "r1", Succeeded).at(end + grace).expect("r1", RUNNING);

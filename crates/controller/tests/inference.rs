@@ -40,9 +40,9 @@ fn a_check_from_the_previous_release_after_a_success_implies_a_rollback() {
     runner.at(5).reported(1..2, "r1", Succeeded).at(20);
     let event = check(&runner, Some("r0"), Some(15)).1.unwrap();
     assert_eq!((event.kind, event.release.as_ref()), (RolledBackLocally, Some(&release_id("r1"))));
-    runner.take_in(&event);
+    runner.ingest(&event);
     assert_eq!(check(&runner, Some("r0"), Some(20)).1, None, "it is known");
-    assert_eq!(runner.take_in(&event), IngestResult::Duplicate);
+    assert_eq!(runner.ingest(&event), IngestResult::Duplicate);
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_check_that_is_logged_behind_a_later_success_does_not_undo_it() {
     let (mut sighting, _) = check(runner.at(5), Some("r0"), Some(4));
     sighting.timing = Some(tidegate_fleet::CheckTiming { at: after(4), interval: None });
     runner.reported(1..2, "r1", Succeeded);
-    runner.fleet_state.record_sighting(&sighting, runner.now);
+    runner.record(&sighting);
     let catalog = runner.state.catalog();
     let known = tidegate_fleet::known_device(catalog, &runner.fleet_state, &catalog.products()[&os()].body, &key("d1"));
     assert_eq!(known.unwrap().runs, Some(release_id("r1")));
@@ -88,9 +88,7 @@ fn the_previous_release_does_not_depend_on_whether_the_check_or_the_report_is_lo
             let [in_order, late, late_on_followers] =
                 [(false, true), (true, true), (true, false)].map(|(is_late, reconciles)| {
                     let mut runner = runner();
-                    runner
-                        .fleet_state
-                        .record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r2") }, runner.now);
+                    runner.record(&Sighting { offered: None, timing: None, ..offer("d1", "r2") });
                     let log_check = |runner: &mut Runner| {
                         let mut sighting = offer(device, "r0");
                         if reconciles {
@@ -99,14 +97,14 @@ fn the_previous_release_does_not_depend_on_whether_the_check_or_the_report_is_lo
                                 None
                             );
                         }
-                        runner.fleet_state.record_sighting(&sighting, runner.now);
+                        runner.record(&sighting);
                     };
                     runner.at(5);
                     if !is_late {
                         log_check(&mut runner);
                     }
                     for (number, kind) in kinds.iter().enumerate() {
-                        runner.take_in(&event(&format!("e{number}"), device, "r1", *kind, after(5)));
+                        runner.ingest(&event(&format!("e{number}"), device, "r1", *kind, after(5)));
                     }
                     if is_late {
                         log_check(&mut runner);
@@ -126,9 +124,9 @@ fn the_previous_release_does_not_depend_on_whether_the_check_or_the_report_is_lo
 #[test]
 fn an_offer_does_not_change_the_previous_release_of_an_older_attempt() {
     let mut runner = runner();
-    runner.fleet_state.record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r0") }, runner.now);
+    runner.record(&Sighting { offered: None, timing: None, ..offer("d1", "r0") });
     runner.at(1).reported(1..2, "r1", Failed).at(5).reported(1..2, "r1", Downloading);
-    runner.fleet_state.record_sighting(&offer("d1", "r2"), runner.now);
+    runner.record(&offer("d1", "r2"));
     assert_eq!(history(&runner, "d1")[2], Some(release_id("r0")));
 }
 
@@ -227,7 +225,7 @@ fn a_rollback_to_a_version_that_was_never_released_here_is_found() {
 fn the_first_check_from_the_release_implies_success() {
     let mut runner = runner();
     let event = check(&runner, Some("r1"), Some(0)).1.unwrap();
-    assert_eq!((event.kind, runner.take_in(&event)), (Succeeded, IngestResult::Counted));
+    assert_eq!((event.kind, runner.ingest(&event)), (Succeeded, IngestResult::Counted));
     assert_eq!(check(&runner, Some("r1"), Some(0)).1, None, "it is known");
     runner.at(20).reported(1..2, "r1", Failed).at(HOUR);
     assert_eq!(check(&runner, Some("r1"), Some(HOUR)).1, None, "it failed while it ran the release");
@@ -237,11 +235,11 @@ fn the_first_check_from_the_release_implies_success() {
 #[test]
 fn a_later_check_overrules_a_failed_attempt_even_if_the_clock_was_ahead() {
     let mut runner = runner();
-    runner.take_in(&event("e", "d1", "r1", Failed, after(5 * HOUR)));
+    runner.ingest(&event("e", "d1", "r1", Failed, after(5 * HOUR)));
     runner.at(20);
     assert_eq!(check(&runner, Some("r1"), Some(9)).1, None, "the failure may be newer than the check");
     let event = check(&runner, Some("r1"), Some(10)).1.unwrap();
-    runner.take_in(&event);
+    runner.ingest(&event);
     assert_eq!((runner.explain("r1").counts.succeeded, runner.explain("r1").counts.failed), (1, 0));
 }
 
@@ -256,7 +254,7 @@ fn a_wrong_clock_hides_no_outcome() {
         (Succeeded, Failed, after(0), 0),
     ] {
         let mut runner = runner();
-        runner.at(HOUR).reported(1..2, "r1", first).at(HOUR + 60).take_in(&event("late", "d1", "r1", second, at));
+        runner.at(HOUR).reported(1..2, "r1", first).at(HOUR + 60).ingest(&event("late", "d1", "r1", second, at));
         assert_eq!(runner.explain("r1").counts.failed, failed, "{first:?}, then {second:?} dated {at}");
     }
 }
@@ -269,7 +267,7 @@ fn a_device_that_falls_back_at_the_restart_and_tries_again_has_rolled_back() {
     runner.reported(1..2, "r1", Downloading).reported(1..2, "r1", Rebooting);
     assert_eq!(check(&runner, Some("r0"), Some(5)).1, None, "a delayed sighting");
     let event = check(&runner, Some("r0"), Some(20)).1.unwrap();
-    runner.take_in(&event);
+    runner.ingest(&event);
     runner.settle();
     assert_eq!((runner.explain("r1").counts.rolled_back, runner.offered(2, "r1").contains(&1)), (1, false));
 }
@@ -284,7 +282,7 @@ fn a_cleared_device_that_falls_back_again_has_rolled_back_again() {
         for start in [100, 200, 300] {
             runner.at(start).reported(1..2, "r1", Rebooting).at(start + 20).reported(1..2, "r1", Downloading);
             let event = check(&runner, Some("r0"), Some(start + 20)).1.unwrap();
-            assert_eq!((event.kind, runner.take_in(&event)), (RolledBackLocally, IngestResult::Counted), "{start}");
+            assert_eq!((event.kind, runner.ingest(&event)), (RolledBackLocally, IngestResult::Counted), "{start}");
             let bundle = runner.release("r1").bundle.clone();
             runner.fleet_state.clear(&os(), &key("d1"), &bundle);
         }

@@ -14,11 +14,7 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
     fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| SUCCEEDS).offered.len(), 70);
     let (runner, id) = (&mut fleet.runner, release_id("r1"));
-    let counters = runner
-        .controller
-        .counters(&runner.state, &runner.fleet_state, std::slice::from_ref(&id), runner.now)
-        .remove(&id)
-        .unwrap();
+    let counters = runner.counters(&id).unwrap();
     let statuses = Statuses::new(&runner.state, runner.now);
     for counters in [Some(&counters), None] {
         let status = statuses.of(runner.release("r1"), counters);
@@ -116,7 +112,7 @@ fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
 }
 
 #[test]
-fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
+fn a_completed_release_is_closed_once_it_has_cut_off_most_devices() {
     let completed = || {
         let mut fleet =
             Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::new(5) }.introduced();
@@ -125,10 +121,8 @@ fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
         fleet
     };
     let mut fleet = completed();
-    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Paused all - MORE_SILENT");
-    assert_eq!(fleet.succeeded_and_silent(), (2, 3));
-    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
-    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Completed all - retired");
+    assert_eq!(fleet.play(4, |_| IS_CUT_OFF).succeeded_and_silent(), (2, 3));
+    assert_closed_until_accepted(&mut fleet);
 
     let mut fleet = completed();
     fleet.play(4, |turn| if turn == 4 { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
@@ -138,21 +132,49 @@ fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
 }
 
 #[test]
-fn a_completed_release_is_paused_once_it_has_cut_off_clearly_more_than_a_quarter() {
-    for (cut_off, expected) in [(5, COMPLETED), (14, "Paused all - MORE_SILENT")] {
+fn a_completed_release_is_closed_once_it_has_cut_off_clearly_more_than_a_quarter() {
+    for (cut_off, is_closed) in [(5, false), (14, true)] {
         let mut fleet = with_latecomers();
-        fleet.play(4, |turn| if turn < 15 + cut_off { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", expected);
+        fleet.play(4, |turn| if turn < 15 + cut_off { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
+        assert_eq!(fleet.runner.release("r1").rollout.is_closed(), is_closed, "{}", fleet.status());
     }
 }
 
 #[test]
-fn a_release_that_awaits_its_completion_is_paused_once_it_has_cut_off_most_devices() {
+fn a_completed_release_opens_again_when_its_devices_return() {
+    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (6 * HOUR, Act::GoOnline)];
+    let mut fleet = with_latecomers();
+    assert!(fleet.play(4, |_| RETURNS).runner.release("r1").rollout.is_closed(), "{}", fleet.status());
+    fleet.size += 5;
+    assert_eq!(fleet.play(2, |_| SUCCEEDS).offered.len(), 30);
+    assert_eq!((fleet.play(4, |_| SUCCEEDS).offered.len(), fleet.held()), (35, None));
+}
+
+#[test]
+fn no_rollback_leads_to_a_closed_release_by_itself() {
+    let mut fleet = with_latecomers();
+    let runner = &mut fleet.play(4, |_| IS_CUT_OFF).runner;
+    runner.act("r2", crate::support::PUBLISH);
+    let target = tidegate_machine::rollback::last_healthy(runner.state.catalog(), runner.release("r2"));
+    assert_eq!(target.map(|it| it.id.as_str()), Some("r0"));
+}
+
+#[test]
+fn a_critical_release_that_cuts_off_its_devices_is_paused_because_it_bypasses_a_hold() {
+    let mut fleet = Fleet::new(30);
+    let critical = tidegate_model::ReleaseSpec { urgency: tidegate_model::Urgency::Critical, ..crate::support::release(1) };
+    fleet.runner.apply(vec![tidegate_model::Spec::Release(Box::new(critical))]).act_because("r1", Verb::Complete, "urgent");
+    assert_paused_until_acknowledged(fleet.introduced().play(8, |_| IS_CUT_OFF));
+}
+
+#[test]
+fn a_release_that_awaits_its_completion_is_closed_once_it_has_cut_off_most_devices() {
     let policy = Policy { auto_complete: false, ..crate::sequential::built_in() };
     let mut fleet =
         Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::with(policy, 5) }.introduced();
     let passed = fleet.play(29, |_| SUCCEEDS).runner.shows("r1");
     assert_eq!(fleet.runner.release("r1").rollout.stage_state, StageState::Passed, "{passed}");
-    assert_paused_until_acknowledged(fleet.play(8, |_| IS_CUT_OFF));
+    assert_closed_until_accepted(fleet.play(8, |_| IS_CUT_OFF));
 }
 
 #[test]
@@ -167,7 +189,7 @@ fn the_reports_of_new_devices_are_weaker_evidence_after_the_last_gate() {
 #[test]
 fn the_status_of_a_completed_release_explains_acknowledged_missing_devices() {
     let mut fleet = with_latecomers();
-    assert_paused_until_acknowledged(fleet.play(12, |_| IS_CUT_OFF));
+    assert_closed_until_accepted(fleet.play(12, |_| IS_CUT_OFF));
     assert!(fleet.status().contains("acknowledged failures: 15, including any missing"), "{}", fleet.status());
 }
 
@@ -210,9 +232,9 @@ fn a_release_that_was_advanced_to_everybody_is_closed_once_it_has_cut_off_most_d
         fleet.play(hours, |_| IS_CUT_OFF).runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
         assert!(fleet.play(8, |_| IS_CUT_OFF).runner.release("r1").rollout.is_closed(), "{}", fleet.status());
         assert_eq!(fleet.runner.decision("new", &[]), "NOT_IN_PHASE");
-        // Skipping the last gate too leaves no stage that a hold could close.
+        // Skipping the last gate does not accept their loss.
         fleet.runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
-        assert_paused_until_acknowledged(&mut fleet);
+        assert_closed_until_accepted(&mut fleet);
     }
 }
 
@@ -271,6 +293,15 @@ fn a_widened_release_is_paused_once_it_has_cut_off_new_targets_of_a_passed_stage
     }
 }
 
+fn assert_closed_until_accepted(fleet: &mut Fleet) {
+    assert!(fleet.runner.release("r1").rollout.is_closed(), "{}", fleet.status());
+    assert_eq!(fleet.runner.decision("new", &[]), "NOT_IN_PHASE");
+    assert_eq!(fleet.runner.with_status("r1", |status| status.cause()), Cause::NoReports);
+    assert!(fleet.runner.try_act("r1", crate::support::ADVANCE, None).is_err(), "it takes a reason");
+    fleet.runner.act_because("r1", crate::support::ADVANCE, "retired");
+    assert_eq!(fleet.play(8, |_| SUCCEEDS).held(), None, "{}", fleet.status());
+}
+
 fn assert_paused_until_acknowledged(fleet: &mut Fleet) {
     let rollout = &fleet.runner.release("r1").rollout;
     assert!(rollout.state == RolloutState::Paused && rollout.reason == "MORE_SILENT", "{}", fleet.runner.shows("r1"));
@@ -291,12 +322,13 @@ fn with_latecomers() -> Fleet {
 fn a_completed_release_is_paused_once_devices_die_while_they_install_it() {
     const AT_ONCE: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
     const AFTER_WAITING: Script = &[(0, Act::Report(Installing)), (6 * HOUR, Act::GoOffline)];
-    for (script, hours) in [(AT_ONCE, 4), (AFTER_WAITING, 12)] {
-        let mut fleet = with_latecomers();
-        fleet.play(hours, |_| script).runner.expect("r1", "Paused all - MORE_SILENT");
-        fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
-        fleet.play(12, |_| script).runner.expect("r1", "Completed all - retired");
-    }
+    let mut fleet = with_latecomers();
+    assert!(fleet.play(4, |_| AT_ONCE).runner.release("r1").rollout.is_closed(), "{}", fleet.status());
+    fleet.play(8, |_| AT_ONCE).runner.expect("r1", "Paused all - MORE_SILENT");
+    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
+    fleet.play(12, |_| AT_ONCE).runner.expect("r1", "Completed all - retired");
+    // These may only have been switched off.
+    assert_closed_until_accepted(with_latecomers().play(12, |_| AFTER_WAITING));
 }
 
 #[test]
@@ -314,7 +346,7 @@ fn after_completion_the_checks_of_devices_that_wait_are_logged_ever_more_rarely(
 }
 
 #[test]
-fn an_outage_of_the_cluster_pauses_no_completed_release_whose_devices_wait() {
+fn an_outage_of_the_cluster_closes_no_completed_release_whose_devices_wait() {
     const WAITS: Script = &[(0, Act::Report(Installing))];
     let mut fleet = with_latecomers();
     let from = fleet.play(3, |_| WAITS).secs;
@@ -322,8 +354,8 @@ fn an_outage_of_the_cluster_pauses_no_completed_release_whose_devices_wait() {
     crate::grace::outage(&mut fleet.runner, from, fleet.secs).expect("r1", COMPLETED);
     let mut lost =
         Fleet { runner: fleet.runner.clone(), offered: fleet.offered.clone(), is_cut: |device, _| device >= 15, ..fleet };
-    fleet.play(3, |_| WAITS).runner.expect("r1", COMPLETED);
-    lost.play(3, |_| WAITS).runner.expect("r1", "Paused all - MORE_SILENT");
+    let is_closed = |fleet: &mut Fleet| fleet.play(3, |_| WAITS).runner.release("r1").rollout.is_closed();
+    assert_eq!([&mut fleet, &mut lost].map(is_closed), [false, true]);
 }
 
 #[test]

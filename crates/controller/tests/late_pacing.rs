@@ -68,7 +68,7 @@ fn play(
                 offered,
                 timing: None,
             };
-            runner.fleet_state.record_sighting(&sighting, runner.now);
+            runner.record(&sighting);
             if sighting.offered.is_some() {
                 reached.insert(device);
                 runner.notes(device, release, report, "");

@@ -39,7 +39,7 @@ impl Fleet {
             offered: offered.map(release_id),
             timing: None,
         };
-        self.runner.fleet_state.record_sighting(&sighting, self.runner.now);
+        self.runner.record(&sighting);
     }
 
     fn deploy(&mut self, release: &'static str, verb: Verb) -> &mut Self {
@@ -54,9 +54,7 @@ impl Fleet {
         for _ in 0..40 {
             for device in self.runner.offered(DEVICES, self.release).into_iter().filter(|device| self.tried.insert(*device)) {
                 let known = self.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-                self.runner
-                    .fleet_state
-                    .record_sighting(&Sighting { offered: Some(release_id(self.release)), ..known }, self.runner.now);
+                self.runner.record(&Sighting { offered: Some(release_id(self.release)), ..known });
                 self.runner.notes(device, self.release, if fails(device) { RolledBackLocally } else { Succeeded }, "");
                 self.updated.extend((!fails(device)).then_some(device));
             }
@@ -181,7 +179,7 @@ fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_
     fleet.runner.act("r2", WITHDRAW);
     for device in fleet.tried.clone() {
         let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-        fleet.runner.fleet_state.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, fleet.runner.now);
+        fleet.runner.record(&Sighting { offered: Some(release_id("r1")), ..known });
     }
     fleet.runner.settle();
     assert!(fleet.status().contains(name), "after its devices were offered another release: {}", fleet.status());
@@ -196,10 +194,7 @@ fn successes_that_are_logged_before_their_offers_stay_in_their_slice() {
     for device in &offered {
         let known = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
         fleet.runner.notes(*device, "r1", Succeeded, "");
-        fleet
-            .runner
-            .fleet_state
-            .record_sighting(&Sighting { runs: None, offered: Some(release_id("r1")), ..known }, fleet.runner.now);
+        fleet.runner.record(&Sighting { runs: None, offered: Some(release_id("r1")), ..known });
     }
     let skipped =
         fleet.runner.fleet_state.rows().filter(|row| matches!(row, FleetRow::Seen(_, _, seen) if seen.history.skipped.is_some()));
@@ -247,7 +242,7 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
     fn reports(fleet: &mut Fleet, device: usize, reported: ReportedRelease<'_>) {
         let mut sighting = fleet.runner.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
         ReleaseFinder::new(fleet.runner.state.catalog()).resolve(reported, &mut sighting);
-        fleet.runner.fleet_state.record_sighting(&sighting, fleet.runner.now);
+        fleet.runner.record(&sighting);
     }
     let checks_again = |fleet: &mut Fleet, device| {
         if fleet.updated.contains(&device) {
@@ -270,7 +265,7 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
     assert_eq!(fleet.play(is_rare, checks_again), RolloutState::Paused);
     assert!(fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10);
     assert!(fleet.status().contains("previous version 0.0.7: "), "{}", fleet.status());
-    let Runner { state, fleet_state, now, .. } = &fleet.runner;
+    let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &fleet.runner.cluster;
     let rows = count_outcomes(state.catalog(), fleet_state, &release_id("r1"), Some("tidegate.version"), *now).unwrap().counts;
     let rows = BTreeSet::from_iter(rows.iter().map(|row| (row.value.as_str(), row.succeeded > 0)));
     assert_eq!(rows, [("0.0.7", false), ("0.0.8", true)].into());

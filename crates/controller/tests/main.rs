@@ -31,6 +31,7 @@ mod rollback;
 mod rosters;
 mod scans;
 mod sequential;
+mod shares;
 mod slice_stops;
 mod status;
 mod strangers;

@@ -38,9 +38,9 @@ fn play(runner: &mut Runner, minutes: u64, result: &QueryResult) -> BTreeSet<usi
 fn play_with(runner: &mut Runner, online: Range<usize>, minutes: u64, result: &QueryResult) -> BTreeSet<usize> {
     let mut reached = BTreeSet::new();
     for minute in 0..minutes {
-        for query in runner.controller.take_due_queries(&runner.state, runner.now) {
+        for query in runner.cluster.controller.take_due_queries(&runner.cluster.state, runner.cluster.now) {
             assert_eq!((query.endpoint.as_str(), query.promql.as_str()), ("prod", r#"errors{release="r1"}"#));
-            runner.controller.record_query(&query, result.clone(), runner.now);
+            runner.cluster.controller.record_query(&query, result.clone(), runner.cluster.now);
         }
         runner.settle();
         if minute % 20 == 0 {
@@ -63,12 +63,23 @@ fn play_with(runner: &mut Runner, online: Range<usize>, minutes: u64, result: &Q
 }
 
 fn cause(runner: &mut Runner) -> Cause {
-    let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
+    let counters = runner.cluster.controller.counters(
+        &runner.cluster.state,
+        &runner.cluster.fleet_state,
+        &[release_id("r1")],
+        runner.cluster.now,
+    );
     Statuses::new(&runner.state, runner.now).of(runner.release("r1"), counters.values().next()).cause()
 }
 
 fn waits(runner: &mut Runner) -> String {
-    runner.controller.explain(&runner.state, &runner.fleet_state, &release_id("r1"), runner.now).unwrap().waits.join("\n")
+    runner
+        .cluster
+        .controller
+        .explain(&runner.cluster.state, &runner.cluster.fleet_state, &release_id("r1"), runner.cluster.now)
+        .unwrap()
+        .waits
+        .join("\n")
 }
 
 #[test]
@@ -76,7 +87,7 @@ fn a_release_completes_while_all_series_are_within_bounds() {
     let mut runner = with_fleet(with_query(built_in()), 100);
     assert_eq!(play(&mut runner, 8 * 60, &values(&[0.0, 0.01, f64::NAN])).len(), 100);
     runner.expect("r1", "Completed all -");
-    assert!(runner.controller.take_due_queries(&runner.state, runner.now).is_empty());
+    assert!(runner.cluster.controller.take_due_queries(&runner.cluster.state, runner.cluster.now).is_empty());
 }
 
 #[test]

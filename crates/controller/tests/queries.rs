@@ -32,7 +32,7 @@ static LARGE: LazyLock<Runner> = LazyLock::new(|| {
     let mut runner = Runner::with(canary("r1", gate));
     for number in 0..=TALLY_EXACT_DEVICES_MAX {
         let seen = sighting(&format!("idle{number}"), &[("region", "eu"), ("serial", &format!("s{number}"))]);
-        runner.fleet_state.record_sighting(&seen, runner.now);
+        runner.record(&seen);
     }
     runner
 });
@@ -72,9 +72,9 @@ proptest! {
 fn a_rare_value_is_found_without_a_scan() {
     let mut runner = LARGE.clone();
     runner.apply(vec![Spec::Device(device("registered", None, &[("serial", "s7777")]))]);
-    runner.fleet_state.record_sighting(&sighting("idle5", &[("region", "us"), ("serial", "s7777")]), runner.now);
-    runner.store.flush(&mut runner.fleet_state);
-    runner.fleet_state.record_sighting(&sighting("idle7777", &[("region", "us"), ("serial", "new")]), runner.now);
+    runner.record(&sighting("idle5", &[("region", "us"), ("serial", "s7777")]));
+    runner.store.flush(&mut runner.cluster.fleet_state);
+    runner.record(&sighting("idle7777", &[("region", "us"), ("serial", "new")]));
     let product = product();
     let search = |fleet_state: &FleetState, last: Option<&str>, attributes: &[(&str, &str)]| {
         let (last, filter) =

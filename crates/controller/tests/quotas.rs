@@ -78,7 +78,7 @@ fn a_stage_does_not_bake_while_the_log_is_full() {
     let mut runner = rollout(Gate { bake: Span::from_secs(HOUR), ..Gate::default() });
     let mut set_full = |is_full, at| {
         runner.at(at).controller.is_log_full = is_full;
-        for command in runner.controller.due(&runner.state, &runner.fleet_state, runner.now) {
+        for command in runner.cluster.controller.due(&runner.cluster.state, &runner.cluster.fleet_state, runner.cluster.now) {
             runner.propose("controller", command).unwrap();
         }
         runner.settle();

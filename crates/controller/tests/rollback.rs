@@ -73,7 +73,7 @@ fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>)
         offered,
         timing: None,
     };
-    runner.fleet_state.record_sighting(&sighting, runner.now);
+    runner.record(&sighting);
 }
 
 pub fn progress(runner: &Runner, bad: &str) -> String {
@@ -380,7 +380,7 @@ fn a_device_that_an_installation_has_broken_is_held_so_that_clearing_it_reaches_
                 offered,
                 timing: None,
             };
-            runner.fleet_state.record_sighting(&sighting, runner.now);
+            runner.record(&sighting);
             runner.settle();
         };
         if is_sighting_first {
@@ -498,7 +498,7 @@ fn a_failed_repair_is_held_until_it_is_cleared() {
         offered: None,
         timing: None,
     };
-    runner.fleet_state.record_sighting(&sighting, runner.now);
+    runner.record(&sighting);
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");
     assert_eq!(next(runner.at(5).reported(1..2, "r1", Failed), "r1", &broken), "WITHDRAWN -");
@@ -620,7 +620,7 @@ fn a_device_that_has_refused_is_awaited_while_it_queues_for_a_slot() {
     let (runs, tags) = (Some(release_id("r2")), Default::default());
     let sighting =
         Sighting { report: None, product: os(), device: key("d0"), attributes, tags, runs, offered: None, timing: None };
-    runner.fleet_state.record_sighting(&sighting, runner.now);
+    runner.record(&sighting);
     assert_eq!(progress(&runner, "r2"), "QUEUED 1");
 }
 

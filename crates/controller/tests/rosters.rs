@@ -111,7 +111,7 @@ fn a_roster_of_the_longest_keys_grows_in_steps_that_fit_into_a_log_entry() {
             offered,
             timing,
         };
-        runner.fleet_state.record_sighting(&sighting, runner.now);
+        runner.record(&sighting);
     }
     runner.settle();
     assert_eq!(runner.release("r1").rollout.admitted.len(), 3_000);

@@ -73,7 +73,9 @@ fn attempts_that_are_not_scanned_yet_count_as_healthy() {
 
 #[test]
 fn progress_is_withheld_until_the_scan_ends() {
-    let Runner { state, fleet_state, now, sliced: Sliced { mut controller, .. }, .. } = published(Exposure::All, gate());
+    let Runner {
+        cluster: tidegate_virtual::Cluster { state, fleet_state, now, .. }, sliced: Sliced { mut controller, .. }, ..
+    } = published(Exposure::All, gate());
     assert_eq!(controller.next_due(&state, &fleet_state, now), Some(now.plus(Span::from_millis(1))));
     let progress = (0..DEVICES).find_map(|_| {
         let before = controller.rows_read();

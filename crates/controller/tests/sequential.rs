@@ -160,7 +160,7 @@ fn one_device_in_a_crash_loop_stops_nothing_but_one_crash_on_most_does() {
     runner.expect("r1", "Active canary BAKING");
     for device in 1..60 {
         let crash = event(&format!("crash{device}"), &format!("d{device}"), "r1", Crashed, runner.now);
-        runner.take_in(&Event { release: None, ..crash });
+        runner.ingest(&Event { release: None, ..crash });
     }
     runner.settle();
     runner.expect("r1", PAUSED);
@@ -188,10 +188,13 @@ fn first_attempts_that_nearly_all_fail_stop_the_release_before_any_retry() {
 #[test]
 fn failures_of_an_earlier_stage_stop_a_later_one() {
     let mut runner = with_fleet(policy(percent(5, Basis::Hash), &gate()), 1_000);
-    let canaries = take(&mut runner, 0..1_000, &[Succeeded]);
-    runner.at(HOUR).expect("r1", "Active all BAKING");
+    let mut canaries = BTreeSet::new();
+    while runner.release("r1").rollout.stage_index == 0 {
+        canaries.extend(take(&mut runner, 0..1_000, &[Succeeded]));
+        assert!(runner.now < crate::support::after(12 * HOUR));
+        wait(&mut runner, HOUR);
+    }
     take(&mut runner, 0..1_000, &[Succeeded]);
-    runner.at(HOUR + 1_800);
     canaries.iter().take(12).for_each(|device| _ = runner.reports(*device, "r1", RolledBackLocally, ""));
     runner.expect("r1", "Paused all - GATE_FAILED");
 }

@@ -133,7 +133,7 @@ fn a_share_does_not_pass_on_the_few_devices_that_are_not_held() {
 
 #[test]
 fn a_later_share_does_not_pass_on_the_proof_of_the_canary_while_its_devices_are_held() {
-    let mut runner = with_fleet(unpaced(policy(percent(20, Basis::Roster), &gate())), 300);
+    let mut runner = with_fleet(unpaced(policy(tidegate_model::Exposure::Count(60), &gate())), 300);
     let canaries = runner.offered(300, "r1");
     let others = (0..300).filter(|number| !canaries.contains(number));
     let selector = Selector { devices: others.map(|number| key(&name(number))).collect(), ..Selector::default() };
@@ -142,8 +142,9 @@ fn a_later_share_does_not_pass_on_the_proof_of_the_canary_while_its_devices_are_
     assert_eq!(play(&mut runner, 0..300, 12, |_| &[Succeeded]).len(), 60);
     assert_eq!((runner.release("r1").rollout.state, runner.release("r1").rollout.stage_index), (RolloutState::Active, 1));
     runner.delete(ObjectRef::Hold(opt_out.id));
-    play(&mut runner, 0..300, 7, |_| &[Rebooting]);
-    runner.expect("r1", "Paused all - MORE_SILENT");
+    let reached = play(&mut runner, 0..300, 7, |_| &[Rebooting]);
+    assert_eq!(reached.len(), 10 + 3 * 60, "only the slots that the canaries have earned");
+    runner.expect("r1", "Paused all - GATE_FAILED");
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>,
         offered: offered.map(release_id),
         timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(60)) }),
     };
-    runner.fleet_state.record_sighting(&sighting, runner.now);
+    runner.record(&sighting);
 }
 
 fn begins(runner: &mut Runner, device: usize) {

@@ -99,7 +99,12 @@ fn a_waitlist_is_held_while_the_canaries_of_a_slice_do_not_finish() {
 fn status_says_that_one_stalled_canary_stops_the_growth() {
     let mut runner = with_fleet(crate::sequential::built_in(), 600);
     let status = |runner: &mut Runner| {
-        let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
+        let counters = runner.cluster.controller.counters(
+            &runner.cluster.state,
+            &runner.cluster.fleet_state,
+            &[release_id("r1")],
+            runner.cluster.now,
+        );
         let statuses = Statuses::new(&runner.state, runner.now);
         let status = statuses.of(runner.release("r1"), counters.values().next());
         (status.cause(), status.estimated_finish.is_some())
@@ -356,7 +361,12 @@ fn a_carried_waitlist_outlives_the_advance_of_the_added_stages() {
 #[test]
 fn status_says_whether_listed_devices_are_online_also_if_they_returned_during_a_widening() {
     let is_online = |runner: &mut Runner| {
-        let counters = runner.controller.counters(&runner.state, &runner.fleet_state, &[release_id("r1")], runner.now);
+        let counters = runner.cluster.controller.counters(
+            &runner.cluster.state,
+            &runner.cluster.fleet_state,
+            &[release_id("r1")],
+            runner.cluster.now,
+        );
         Statuses::new(&runner.state, runner.now).of(runner.release("r1"), counters.values().next()).has(Cause::WaitlistOnline)
     };
     let mut runner = completed_without(200);

@@ -182,6 +182,7 @@ impl<'c> Device<'c> {
         stages
             .get(release.rollout.stage_index as usize)
             .is_some_and(|stage| stage.reassigns_slots() && stage.exposure.needs_roster())
+            || tidegate_model::pacing::fills_share(release, &self.policy(release))
     }
 
     /// Step 5: the override that takes precedence.

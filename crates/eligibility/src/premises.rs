@@ -11,6 +11,6 @@ pub struct Premises {
     pub ignores_windows: bool,
     /// Stages admit the device. The result must not be installed.
     pub ignores_stages: bool,
-    /// The check is not recorded or installs nothing, so it can neither get a slot after the last gate nor prove the release.
+    /// The check is not recorded or installs nothing, so it can neither get a slot nor prove the release.
     pub is_unpaced: bool,
 }

@@ -1,7 +1,7 @@
 //! The policies that apply where nobody has written one. Replaying the log depends on their values.
 
-pub use tidegate_model::late_pacing::CANARIES;
-use tidegate_model::late_pacing::SLOTS_PER_PROOF;
+pub use tidegate_model::pacing::CANARIES;
+use tidegate_model::pacing::SLOTS_PER_PROOF;
 use tidegate_model::{
     DefaultPolicy, Exposure, Gate, OnGateFail, Ppm, Product, Proven, Ramp, SequentialTest, Span, Stage, Updater,
 };

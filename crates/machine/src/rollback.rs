@@ -296,6 +296,7 @@ impl<'c> History<'c> {
         let is_higher = |other| own.as_ref().zip(self.version(other)).is_some_and(|(own, other)| own.is_below(&other));
         self.earlier.iter().copied().find(|other| {
             self.is_available(other)
+                && !other.rollout.is_closed()
                 && other.bundle != self.release.bundle
                 && !is_higher(other)
                 && (other.rollout.state != RolloutState::RolledBack && !self.is_overtaken(other)

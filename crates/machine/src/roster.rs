@@ -1,6 +1,6 @@
 //! Resizes count-based rosters without reassigning slots.
 
-use tidegate_model::{Basis, DeviceKey, Exposure, Policy, Position, Release, Rollout, Salt, Stage};
+use tidegate_model::{Basis, DeviceKey, Exposure, Policy, Position, Release, Rollout, Salt, Stage, limits, pacing};
 
 use crate::stages;
 
@@ -26,7 +26,8 @@ pub(crate) fn fit(release: &mut Release, policy: &Policy) {
 /// The greatest count of the reached stages; `None` if no count is reached, or a share that uses the roster is.
 fn counted_size(release: &Release, policy: &Policy) -> Option<usize> {
     let rollout = &release.rollout;
-    if policy.stages.iter().take(stages::current_index(release).saturating_add(1)).any(Stage::tops_up_share) {
+    let mut reached = policy.stages.iter().take(stages::current_index(release).saturating_add(1));
+    if reached.any(Stage::tops_up_share) || pacing::fills_share(release, policy) {
         return None;
     }
     let current = policy.stages.get(stages::current_index(release)).map(|stage| &stage.exposure);
@@ -50,4 +51,9 @@ fn by_position(devices: &imbl::OrdSet<DeviceKey>, salt: Salt) -> Vec<DeviceKey> 
 /// Number of slots that are taken, by devices on the roster or dismissed from it.
 pub(crate) fn slots(rollout: &Rollout) -> usize {
     rollout.admitted.len().saturating_add(rollout.dismissed.len())
+}
+
+/// Whether no further device can get a slot.
+pub(crate) fn is_full(rollout: &Rollout) -> bool {
+    slots(rollout) >= limits::DEVICE_KEYS_MAX
 }

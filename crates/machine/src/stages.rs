@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
     Basis, Cell, CellState, Created, Exposure, Lack, Policy, Position, Ppm, Release, ReleaseId, Rollout, RolloutState, Selector,
-    Stage, StageState, Stored, Timestamp, Urgency, named_enum,
+    Stage, StageState, Stored, Timestamp, Urgency, named_enum, pacing,
 };
 
 use crate::reason_code::ReasonCode;
@@ -136,7 +136,8 @@ pub fn is_opened_by_urgency(release: &Release, policy: &Policy) -> bool {
 fn some_reached_stage_admits_everybody(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
     let now = rollout.ramp_now(now);
-    let selects_everybody = |index: usize| policy.stages.get(index).is_some_and(|stage| stage.selector.is_everybody());
+    let is_open = |stage: &Stage| stage.selector.is_everybody() && !pacing::is_limited_to_slots(release, policy, stage);
+    let selects_everybody = |index: usize| policy.stages.get(index).is_some_and(is_open);
     let passed = rollout
         .passed
         .iter()

@@ -87,7 +87,7 @@ pub enum StepAction {
     SetHeld(Option<Held>),
     /// These boards have proven the release, so their devices need no slot after the last gate.
     OpenBoards(BTreeSet<String>),
-    /// The roster is full, so no device needs a slot any more.
+    /// No device needs a slot any more, usually because the roster is full.
     EndPacing,
     /// Deletes the slots of a completed rollout whose devices have finished, or whose board is open.
     TrimRoster {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Catalog, ProductId, Release, RolloutState, Span, StageState, Timestamp, waitlist};
+use crate::{Catalog, ProductId, Release, RolloutState, Span, StageState, Timestamp, pacing, waitlist};
 
 /// What the rollouts of one product need from sightings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,9 +27,9 @@ impl Tracking {
         if !(is_mostly_absent || is_open && is_carried() || waitlist::exists(catalog, release)) {
             return None;
         }
-        let stages = &catalog.policies().get(&release.id)?.body.stages;
-        let stage =
-            stages.get(rollout.stage_index as usize).filter(|stage| stage.reassigns_slots() || rollout.late_pacing.is_some())?;
+        let policy = &catalog.policies().get(&release.id)?.body;
+        let is_paced = rollout.late_pacing.is_some() || pacing::fills_share(release, policy);
+        let stage = policy.stages.get(rollout.stage_index as usize).filter(|stage| stage.reassigns_slots() || is_paced)?;
         let interval = Span::from_millis(stage.period().map_or(u64::MAX, |period| period.as_millis() / 2));
         Some(Self { since: rollout.stage_opened_at?.plus(rollout.stage_paused), interval })
     }

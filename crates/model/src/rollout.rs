@@ -77,6 +77,8 @@ pub struct Rollout {
     pub late_pacing: Option<LatePacing>,
     /// The boards that have proven the release, so that their devices need no slot after the last gate.
     pub open_boards: BTreeSet<String>,
+    /// Whether the stages for its current targets are [paced](crate::pacing), also if they have a share. An operator's advance ends that.
+    pub paces_stages: bool,
 }
 
 /// The state of a rollout that goes on pacing after its last gate.
@@ -229,6 +231,7 @@ impl Rollout {
             held: None,
             late_pacing: None,
             open_boards: BTreeSet::new(),
+            paces_stages: false,
         }
     }
 
@@ -243,12 +246,12 @@ impl Rollout {
         base.map(|at| at.plus(self.stage_paused))
     }
 
-    /// Its hold, while that matters: `None` unless it is ACTIVE or has a waitlist.
+    /// Its hold, while that matters: `None` unless it is ACTIVE, has a waitlist, or is closed by it.
     #[must_use]
     pub fn held(&self) -> Option<Held> {
         let has_waitlist =
             self.state == RolloutState::Completed && self.stage_state == StageState::Passed && !self.dismissed.is_empty();
-        self.held.clone().filter(|_| self.state == RolloutState::Active || has_waitlist)
+        self.held.clone().filter(|_| self.state == RolloutState::Active || has_waitlist || self.is_closed())
     }
 
     /// Whether it is held because its devices report nothing or have stopped checking. The release may be the cause.
@@ -260,7 +263,8 @@ impl Rollout {
     /// Whether its hold keeps it from all devices that have no slot.
     #[must_use]
     pub fn is_closed(&self) -> bool {
-        self.state == RolloutState::Active && self.held.as_ref().is_some_and(|held| held.signal == crate::held::Signal::Contact)
+        matches!(self.state, RolloutState::Active | RolloutState::Completed)
+            && self.held.as_ref().is_some_and(|held| held.signal == crate::held::Signal::Contact)
     }
 
     /// True while the trigger of an active rollout has not fired at `now`.

@@ -3,7 +3,7 @@
 use tidegate_machine::Impact;
 use tidegate_machine::promotion::admits_all_at_once;
 use tidegate_machine::stages::is_opened_by_urgency;
-use tidegate_model::pacing::current_exposure;
+use tidegate_model::pacing::{self, current_exposure};
 use tidegate_model::{
     CellState, Domains, Exposure, Ppm, Release, RolloutState, Selector, Stage, StageState, Trigger, continuous,
 };
@@ -61,11 +61,18 @@ impl Reach {
         reach.admitted =
             known.and_then(|known| admitted(&stage.exposure, share, known).or_else(|| on_roster(release, stage, known)));
         reach.admitted = reach.admitted.map(|admitted| admitted.max(u64::from(stage.tops_up_share())));
+        let fills_share = pacing::fills_share(release, &policy);
+        if fills_share {
+            let slots = known
+                .and_then(|known| pacing::canaries(release, &policy, known))
+                .max(Some(release.rollout.admitted.len() as u64));
+            reach.admitted = reach.admitted.min(slots);
+        }
         let when = match view.next_change_at.filter(|_| release.rollout.waits_for_trigger(view.as_of)) {
             Some(at) => format!("offered from {at}"),
             None => "offered".to_owned(),
         };
-        let audience = audience(release, stage, index, share);
+        let audience = audience(release, stage, index, share, fills_share);
         reach.summary = match release.rollout.state {
             _ if release.disabled => "not offered: the release is disabled".to_owned(),
             RolloutState::Active if is_opened_by_urgency(release, &policy) => {
@@ -148,11 +155,11 @@ fn admitted(exposure: &Exposure, share: Option<Ppm>, known: u64) -> Option<u64> 
 /// The same for a `proven` exposure: its canaries, until the roster has grown beyond them.
 fn on_roster(release: &Release, stage: &Stage, known: u64) -> Option<u64> {
     let Exposure::Proven(proven) = stage.exposure else { return None };
-    let first = if stage.reassigns_slots() { tidegate_controller::canaries(proven.first, known) } else { proven.first.into() };
+    let first = if stage.reassigns_slots() { pacing::first_slots(proven.first, known) } else { proven.first.into() };
     Some(first.max(release.rollout.admitted.len() as u64).min(known))
 }
 
-fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) -> String {
+fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>, fills_share: bool) -> String {
     let is_all = match &stage.exposure {
         Exposure::All => true,
         Exposure::Percent { share, .. } => *share == Ppm::EVERYBODY,
@@ -181,6 +188,7 @@ fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) 
     };
     let suffix = match &stage.domains {
         Some(domains) => format!(", domain by domain, now {}", open_domains(release, domains)),
+        None if fills_share => ", in steps as the first of them prove it".to_owned(),
         None if admits_all_at_once(stage) => " at once".to_owned(),
         None if index > 0 && !is_everybody => ", plus those admitted by earlier stages".to_owned(),
         None => String::new(),

@@ -395,6 +395,13 @@ fn the_pacing_after_the_last_gate_and_a_typed_hold_are_read() {
 }
 
 #[test]
+fn a_rollout_that_paces_its_stages_is_read() {
+    let rollout = Rollout { paces_stages: true, ..Rollout::draft() };
+    let messages = frozen("paced-stages-v1", || vec![wire::Rollout::from(&rollout).encode_to_vec()]);
+    assert_eq!(Rollout::try_from(wire::Rollout::decode(messages[0].as_slice()).unwrap()), Ok(rollout));
+}
+
+#[test]
 fn a_failed_test_and_a_hold_that_closes_a_stage_are_read() {
     use tidegate_model::{Evidence, FailedTest, GateTest, Signal};
     let held = Some(Held { signal: Signal::Contact, ..Held::new(HeldCause::NoReports, "lost") });

@@ -3,9 +3,10 @@
 //! These are the rules of `tidegate-eligibility` for one release, evaluated per group. Compiling a snapshot after each change of a
 //! large roster would dominate a run.
 
+use tidegate_controller::RolloutView;
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
-    Basis, CellState, DeviceKey, Exposure, Position, Ppm, Release, Rollout, RolloutState, Stage, StageState, Timestamp,
+    Basis, CellState, DeviceKey, Exposure, Position, Ppm, Release, Rollout, RolloutState, Stage, StageState, Timestamp, pacing,
 };
 
 use crate::cluster::Cluster;
@@ -40,12 +41,12 @@ pub(crate) fn by_group(cluster: &Cluster, groups: &[Group], now: Timestamp) -> V
             return offer;
         }
         match rollout.state {
-            RolloutState::Active if rollout.is_closed() => return Offer { below: 0, has_roster: true },
+            _ if rollout.is_closed() => return Offer { below: 0, has_roster: true },
             RolloutState::Active => {}
             RolloutState::Completed => return Offer { below: EVERYBODY, has_roster: false },
             RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack => return offer,
         }
-        for reached in reached_stages(&view.policy.stages, rollout).filter(|reached| reached.stage.selector.matches(group)) {
+        for reached in reached_stages(&view).filter(|reached| reached.stage.selector.matches(group)) {
             if reached.has_passed || is_domain_open(reached.stage, rollout, group) {
                 offer.below = offer.below.max(reached.positions(release, group, now));
                 offer.has_roster |= reached.exposure.needs_roster() || reached.stage.tops_up_share();
@@ -68,10 +69,13 @@ pub(crate) struct Reached<'a> {
     has_passed: bool,
 }
 
-pub(crate) fn reached_stages<'a>(stages: &'a [Stage], rollout: &'a Rollout) -> impl Iterator<Item = Reached<'a>> {
-    stages.iter().take(rollout.stage_index as usize + 1).map(|stage| {
+pub(crate) fn reached_stages<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = Reached<'a>> {
+    let rollout = view.rollout();
+    view.policy.stages.iter().take(rollout.stage_index as usize + 1).map(|stage| {
         let passed = rollout.passed.iter().find(|passed| passed.name == stage.name);
-        Reached { stage, exposure: passed.map_or(&stage.exposure, |passed| &passed.exposure), has_passed: passed.is_some() }
+        let paced = view.stage().filter(|_| pacing::is_limited_to_slots(view.release(), &view.policy, stage));
+        let exposure = paced.map(|it| &it.exposure).or(passed.map(|it| &it.exposure)).unwrap_or(&stage.exposure);
+        Reached { stage, exposure, has_passed: passed.is_some() }
     })
 }
 

@@ -84,7 +84,7 @@ impl Population {
         let slots = (rollout.admitted.len() + rollout.dismissed.len()) as u64;
         let pool = pool_size(stage, slots).max(self.pool_min);
         self.top_up(|group| stage.selector.matches(&groups[group]), pool, random, &mut members);
-        for (index, reached) in reached_stages(stages, rollout).enumerate() {
+        for (index, reached) in reached_stages(&view).enumerate() {
             let share = |group: usize| {
                 let group = &groups[group];
                 let share = if reached.stage.selector.matches(group) { reached.share(view.release(), group, now) } else { 0.0 };

@@ -117,7 +117,7 @@ async fn a_stopped_slice_needs_attention_after_the_release_has_completed() {
         (site.run("device list --known --product app", 0).await.0.matches("app-1.0.0").count() >= devices.len()).then_some(())
     })
     .await;
-    site.run(&format!("{DEPLOY} --stages most=99,all=100 --no-wait"), 0).await;
+    site.run(&format!("{DEPLOY} --stages all=100 --no-wait"), 0).await;
     wait::until("the slice is stopped", TIMEOUT, || async {
         for (device, model) in &devices {
             // Failures that come before any success pause the whole rollout.

@@ -1,19 +1,21 @@
 //! The product under test: state machine, snapshots, checks, evidence and controller, wired as on a node but on a virtual clock.
 
 use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_controller::{Controller, Outage, Series, plan_pruning};
 use tidegate_eligibility::{Decision, Premises, Query, Reason, Request, Snapshot, Stamp, compile};
 use tidegate_fleet::{CheckTiming, Event, EventKind, FleetState, ReleaseFinder, ReportedRelease, Sighting};
-use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
-use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State, retention, rollback};
+use tidegate_machine::settings::CONTROLLER;
+use tidegate_machine::{NewEpoch, Origin, Precautions, Rejection, State, retention, rollback};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{
-    BundleId, BundleState, Command, DeviceKey, Digest, Document, Entry, Principal, ProductId, PruneReleases, ReleaseId,
-    RequestId, RetentionRule, Seed, Span, Spec, Timestamp, Transition, Verb,
+    BundleId, BundleState, CatalogChange, Command, DeviceKey, Digest, Document, Entry, Object, Principal, ProductId,
+    PruneReleases, ReleaseId, RequestId, RetentionRule, Seed, Span, Spec, Stored, Timestamp, Transition, Verb, pacing, policy_of,
 };
+use tidegate_virtual::Driver;
 
 use crate::device::{Device, Offer, Response, Version};
 use crate::fault::Fault;
@@ -23,14 +25,10 @@ use crate::oracle::{Property, Verdict, Violation};
 pub const PRODUCT: &str = "app";
 const STALENESS_MAX: Duration = Duration::from_secs(5);
 const SIGHTING_REFRESH: Span = Span::from_secs(6 * 60 * 60);
-const ROUNDS_MAX: usize = 200;
 
 #[derive(Clone)]
 pub struct Cluster {
-    pub state: State,
-    pub fleet_state: FleetState,
-    pub controller: Controller,
-    pub now: Timestamp,
+    inner: tidegate_virtual::Cluster,
     pub fault: Option<Fault>,
     /// What Prometheus has for each version that a device has installed.
     pub memory_growth: BTreeMap<String, f64>,
@@ -41,8 +39,7 @@ pub struct Cluster {
     /// Reports that devices will send again.
     refused: Vec<Event>,
     recent_checks: BTreeMap<usize, ((Version, u64), u64)>,
-    seed: u64,
-    requests: u64,
+    events: u64,
 }
 
 /// What one server knows when it answers a check.
@@ -78,12 +75,9 @@ pub fn principal(name: &str) -> Principal {
 
 impl Cluster {
     pub fn new(seed: u64, fault: Option<Fault>) -> Self {
+        let seed = Seed(Digest::of("history", &seed.to_be_bytes()).0);
         Self {
-            state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: true })
-                .at_cluster_version(CLUSTER_VERSION_MAX),
-            fleet_state: FleetState::new(),
-            controller: Controller::default(),
-            now: time_of(0),
+            inner: tidegate_virtual::Cluster::new(Controller::default(), time_of(0), move |_| seed),
             fault,
             memory_growth: BTreeMap::new(),
             snapshot: Snapshot::empty(),
@@ -91,14 +85,17 @@ impl Cluster {
             refusing_since: None,
             refused: Vec::new(),
             recent_checks: BTreeMap::new(),
-            seed,
-            requests: 0,
+            events: 0,
         }
     }
 
     pub fn write(&mut self, caller: &str, command: Command) -> Result<(), Box<Rejection>> {
-        let (entry, index) = (self.entry(caller, command), self.state.applied_index() + 1);
-        let applied = tidegate_machine::apply(&mut self.state, index, &entry);
+        let entry = self.entry(caller, command);
+        self.apply(&entry)
+    }
+
+    fn apply(&mut self, entry: &Entry) -> Result<(), Box<Rejection>> {
+        let applied = self.inner.apply(entry);
         let is_recall = |document: &Document| matches!(&document.spec, Spec::Bundle(it) if it.state == BundleState::Recalled);
         let is_recall = matches!(&entry.command, Command::Apply(documents) if documents.iter().any(is_recall));
         if !(is_recall && self.fault == Some(Fault::SnapshotMissesRecall)) {
@@ -108,47 +105,23 @@ impl Cluster {
     }
 
     pub fn entry(&mut self, caller: &str, command: Command) -> Entry {
-        let seed = Seed(Digest::of("history", &self.seed.to_be_bytes()).0);
-        let (principal, auth_epoch) = (principal(caller), self.state.auth_epoch());
-        Entry { proposed_at: self.now, principal, auth_epoch, request_id: self.request_id(), seed, command }
+        self.inner.entry(principal(caller), command)
     }
 
     /// Runs the controller now, and whenever it asks to be woken up to `until`.
     pub fn run_until(&mut self, until: Timestamp) -> Verdict {
-        while self.refusing_since.is_none() {
-            self.converge()?;
-            let Some(next) = self.controller.next_due(&self.state, &self.fleet_state, self.now).filter(|at| *at <= until) else {
-                break;
-            };
-            Property::Termination.require(next > self.now, || "the controller asks to be woken in the past".to_owned())?;
-            self.now = next;
-        }
+        let result = if self.is_refusing_reports() { Ok(()) } else { self.converge().and_then(|()| self.advance_to(until)) };
         self.now = until;
-        Ok(())
-    }
-
-    fn converge(&mut self) -> Verdict {
-        for _ in 0..ROUNDS_MAX {
-            self.run_queries();
-            let mut due = self.controller.due(&self.state, &self.fleet_state, self.now);
-            self.fault.inspect(|fault| fault.alter_steps(self.state.catalog(), &mut due));
-            if due.is_empty() {
-                return Ok(());
-            }
-            for command in due {
-                let rejection = self.write(CONTROLLER, command).err().filter(|rejection| rejection.code != Code::Conflict);
-                Property::Termination.require(rejection.is_none(), || format!("a controller step is rejected: {rejection:?}"))?;
-            }
-        }
-        Property::Termination.require(false, || "the controller does not converge".to_owned())
+        result.map_err(|error| Violation { property: Property::Termination, message: error.to_string() })
     }
 
     fn run_queries(&mut self) {
-        for query in self.controller.take_due_queries(&self.state, self.now) {
+        let tidegate_virtual::Cluster { controller, state, now, .. } = &mut self.inner;
+        for query in controller.take_due_queries(state, *now) {
             let planted = (self.fault == Some(Fault::QueriesAlwaysHold)).then_some(0.0);
             let value = planted.or(self.memory_growth.get(&query.promql).copied());
             let series = value.map(|value| Series { labels: String::new(), value });
-            self.controller.record_query(&query, Ok(series.into_iter().collect()), self.now);
+            controller.record_query(&query, Ok(series.into_iter().collect()), *now);
         }
     }
 
@@ -166,17 +139,35 @@ impl Cluster {
             ignores_slots: self.fault == Some(Fault::NoUpdateSlots),
             ignores_late_pacing: self.fault == Some(Fault::PacingEndsAtCompletion),
         };
-        let (response, is_recorded) = (server.respond(device, self.now), edge.is_none() && self.refusing_since.is_none());
+        let (response, is_recorded) = (self.respond(server, device), edge.is_none() && self.refusing_since.is_none());
         if is_recorded && (response.offer().is_some() || !self.is_suppressed(device) || matches!(response, Response::Queued(_))) {
             self.record_sighting(device, &response);
         }
         response
     }
 
+    /// The premise that ignores the pacing after the last gate also opens the share of a stage, which must stay paced.
+    fn respond(&self, server: Server<'_>, device: &Device) -> Response {
+        let (catalog, response) = (self.state.catalog(), server.respond(device, self.now));
+        let offered = response.offer().and_then(|offer| catalog.releases().get(offer.release.as_deref()?));
+        if !server.ignores_late_pacing
+            || !offered.is_some_and(|it| pacing::fills_share(&it.body, &policy_of(catalog, &it.body.id)))
+        {
+            return response;
+        }
+        let mut unpaced = catalog.clone();
+        for stored in catalog.releases().values() {
+            let mut stored = Stored::clone(stored);
+            stored.body.rollout.late_pacing.iter_mut().for_each(|pacing| pacing.is_replaced = true);
+            unpaced.apply(&CatalogChange::Put(Object::Release(stored.into())));
+        }
+        Server { snapshot: &Snapshot::of(&unpaced, self.stamp()), ignores_late_pacing: false, ..server }.respond(device, self.now)
+    }
+
     /// What a healthy node would answer once it is the device's turn. Nothing is recorded.
     pub fn probe(&self, device: &Device) -> Response {
         let is_new = self.fleet_state.device(&product(), &DeviceKey::new(&device.key).expect("it is a key")).is_none();
-        let response = Server { ignores_late_pacing: is_new, ..Server::healthy(&self.snapshot) }.respond(device, self.now);
+        let response = self.respond(Server { ignores_late_pacing: is_new, ..Server::healthy(&self.snapshot) }, device);
         let is_copy = |release: &Option<String>| release.as_ref().is_some_and(|id| id.contains('@'));
         let follows_split = |offer: &Offer| offer.is_revert && is_copy(&offer.release) && !is_copy(&device.installed_from);
         let cohort = |id: &Option<String>| Some(&self.state.catalog().releases().get(id.as_deref()?)?.body.cohort);
@@ -240,9 +231,10 @@ impl Cluster {
     fn is_suppressed(&mut self, device: &Device) -> bool {
         let content = (device.runs, self.state.config_version());
         let (last, repeats) = self.recent_checks.entry(device.index).or_default();
+        let tidegate_virtual::Cluster { state, fleet_state, .. } = &self.inner;
         *repeats = if std::mem::replace(last, content) == content { (*repeats + 1) % (3_600 / TICK_SECS) } else { 0 };
         let key = DeviceKey::new(&device.key).expect("a valid key");
-        *repeats > 1 && tidegate_controller::awaits_check(&self.fleet_state, self.state.catalog(), &product(), &key).is_none()
+        *repeats > 1 && tidegate_controller::awaits_check(fleet_state, state.catalog(), &product(), &key).is_none()
     }
 
     fn record_sighting(&mut self, device: &Device, response: &Response) {
@@ -265,21 +257,14 @@ impl Cluster {
         let bundle = device.names_bundle.then(|| bundle_of(device.runs));
         let reported = ReportedRelease { release: "", bundle: bundle.as_ref().map_or("", BundleId::as_str), version: &version };
         ReleaseFinder::new(catalog).resolve(reported, &mut sighting);
-        let inferred = self.fleet_state.reconcile(catalog, &mut sighting, Some(now), now);
         let refresh = Tracking::refresh_age(Tracking::by_product(catalog).into_values().next(), SIGHTING_REFRESH, now);
-        if inferred.is_some()
-            || tidegate_controller::is_informative(&self.fleet_state, catalog, &sighting, now, refresh.as_millis())
-        {
-            self.fleet_state.record_sighting(&sighting, now);
-        }
-        if let Some(event) = inferred {
-            tidegate_controller::ingest(&mut self.fleet_state, catalog, &event, now);
-        }
+        self.inner.record_check(&mut sighting, now, refresh);
     }
 
     pub fn report(&mut self, device: &Device, offer: &Offer, kind: EventKind) {
+        self.events += 1;
         let event = Event {
-            event_id: self.request_id().to_string(),
+            event_id: format!("event-{}", self.events),
             product: product(),
             device: DeviceKey::new(&device.key).expect("a valid key"),
             release: offer.release.as_deref().map(release_id),
@@ -295,22 +280,22 @@ impl Cluster {
         if self.refusing_since.is_some() {
             self.refused.push(event);
         } else {
-            tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), &event, self.now);
+            self.inner.ingest(&event);
         }
     }
 
     pub fn set_edge_cut(&mut self, is_cut: bool) {
-        self.cut_edge = is_cut.then(|| self.cut_edge.take().unwrap_or_else(|| (self.snapshot.clone(), self.now)));
+        self.cut_edge = is_cut.then(|| self.cut_edge.take().unwrap_or_else(|| (self.snapshot.clone(), self.inner.now)));
     }
 
     pub fn set_refusing_reports(&mut self, is_refusing: bool) {
         if is_refusing {
-            self.refusing_since.get_or_insert(self.now);
+            self.refusing_since.get_or_insert(self.inner.now);
         } else if let Some(since) = self.refusing_since.take() {
             let outage = Outage::ending(self.now, self.now.since(since)).map(|outage| outage.after(self.controller.outage));
             self.controller.outage = outage.or(self.controller.outage);
             for event in self.refused.drain(..) {
-                tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), &event, self.now);
+                self.inner.ingest(&event);
             }
         }
     }
@@ -335,7 +320,7 @@ impl Cluster {
             origin: Origin::Restored,
             at: self.now,
             principal: principal("restore"),
-            request_id: self.request_id(),
+            request_id: RequestId::new(&format!("restore-{}", self.state.epoch())).expect("a valid id"),
             reason: String::new(),
             as_of: state.log_time(),
             precautions: Precautions { pause_rollouts: true, ..Precautions::default() },
@@ -353,10 +338,38 @@ impl Cluster {
             applied_index: self.state.applied_index(),
         }
     }
+}
 
-    fn request_id(&mut self) -> RequestId {
-        self.requests += 1;
-        RequestId::new(&format!("request-{}", self.requests)).expect("a valid id")
+impl Driver for Cluster {
+    const ROUNDS_MAX: usize = 200;
+
+    fn cluster(&mut self) -> &mut tidegate_virtual::Cluster {
+        &mut self.inner
+    }
+
+    fn round(&mut self) -> Vec<Command> {
+        self.run_queries();
+        let mut due = self.inner.due();
+        self.fault.inspect(|fault| fault.alter_steps(self.state.catalog(), &mut due));
+        due
+    }
+
+    fn apply_step(&mut self, entry: Entry) -> Result<(), Box<Rejection>> {
+        self.apply(&entry)
+    }
+}
+
+impl Deref for Cluster {
+    type Target = tidegate_virtual::Cluster;
+
+    fn deref(&self) -> &Self::Target {
+        &self.inner
+    }
+}
+
+impl DerefMut for Cluster {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.inner
     }
 }
 

@@ -7,6 +7,12 @@ use rand_chacha::ChaCha8Rng;
 use crate::history::{Action, Build, Env, Feature, Group, History, Quality, Ring, Scope, Step, Which};
 
 pub fn history(seed: u64) -> History {
+    let mut history = without_shares(seed);
+    history.features.extend(seed.is_multiple_of(2).then_some(Feature::Shares));
+    history
+}
+
+pub fn without_shares(seed: u64) -> History {
     let (mut history, mut dice) = (without_late_failures(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 4)));
     let is_good =
         |step: &Step| matches!(step, Step::Deploy { ring: Ring::Stable, build: Build { quality: Quality::Good, .. }, .. });

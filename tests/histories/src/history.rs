@@ -53,10 +53,12 @@ pub enum Feature {
     Metrics,
     /// Versions follow the natural scheme, and files name their boards.
     Images,
+    /// Deployments have `--stages`, so that each stage fills a share.
+    Shares,
 }
 
 impl Feature {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Environments,
         Self::Promotion,
         Self::Followers,
@@ -74,6 +76,7 @@ impl Feature {
         Self::Limits,
         Self::Metrics,
         Self::Images,
+        Self::Shares,
     ];
 }
 

@@ -53,7 +53,7 @@ impl Way {
     /// Returns how many devices are offered the version. The state that a history has left may keep it from all.
     pub fn judge(self, mut cluster: Cluster, fleet: &[Device]) -> Result<usize, Violation> {
         if cluster.fault == Some(Fault::NoPolicyMeansEverybody) {
-            cluster.state = cluster.state.at_cluster_version(SAFE_DEFAULTS - 1);
+            cluster.state = cluster.state.clone().at_cluster_version(SAFE_DEFAULTS - 1);
         }
         if self.publish(&mut cluster, fleet).is_none() {
             return Ok(0);

@@ -41,11 +41,11 @@ impl Cluster {
         let (id, mut statuses) = (release_id(id), Statuses::new(&self.state, self.now).with_fleet_state(&self.fleet_state));
         let counters = if self.is_refusing_reports() {
             statuses = statuses.withholding(tidegate_check::needs_monitoring);
-            Default::default()
+            None
         } else {
-            self.controller.counters(&self.state, &self.fleet_state, std::slice::from_ref(&id), self.now)
+            self.counters(&id)
         };
-        let status = statuses.of(&self.state.catalog().releases()[&id].body, counters.get(&id));
+        let status = statuses.of(&self.state.catalog().releases()[&id].body, counters.as_ref());
         let causes = || status.conditions.iter().map(|condition| condition.cause);
         let is_planted = self.fault == Some(Fault::StatusIgnoresDisable) && status.cause() == Cause::Disabled;
         Status {
@@ -95,7 +95,7 @@ fn wait_for(cause: Cause) -> Option<Wait> {
         Cause::Superseded => Some(Wait::Superseded),
         Cause::Recalled => Some(Wait::Recalled),
         Cause::Frozen | Cause::Suspended | Cause::DevicesHeld => Some(Wait::Freeze),
-        Cause::GateFailed => Some(Wait::FailedGate),
+        Cause::GateFailed | Cause::DevicesFailed => Some(Wait::FailedGate),
         Cause::TargetsStranded => Some(Wait::Revert),
         Cause::Pinned => Some(Wait::Pin),
         Cause::NoDevices | Cause::NoOffers => Some(Wait::Devices),

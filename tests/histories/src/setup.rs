@@ -6,11 +6,13 @@ use tidegate_model::{
     Artifact, Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, PrometheusQuery, Role, Span, Spec,
     Threshold, TokenGrant, TokenTerms, TrustChange,
 };
+use tidegate_planning::staging::{Staging, parse_stages};
 
 use crate::cluster::{Cluster, principal, product};
 use crate::history::{BAKE_TICKS, Feature, History, Ring, TICK_SECS};
 
 pub const BAKE: Span = Span::from_secs(BAKE_TICKS as u64 * TICK_SECS);
+pub const SHARES: &str = "some=40,all=100";
 pub const OPERATOR: &str = "operator";
 /// The operator after a second login.
 pub const OPERATOR_AGAIN: &str = "operator.again";
@@ -82,7 +84,9 @@ pub fn repository(history: &History) -> Vec<Document> {
             && history.has(Feature::Queries)
         {
             let query = PrometheusQuery::new("prod", "{{version}}").within(None, Threshold::parse("0.5").ok());
-            let stages = cohort.default_policy.insert(built_in::gated(BAKE)).stages.iter_mut();
+            let stages = history.has(Feature::Shares).then(|| parse_stages(SHARES).expect("they increase"));
+            let staging = Staging { stages, bake: BAKE, max_failure_share: None, min_sample: None, selector: Default::default() };
+            let stages = cohort.default_policy.insert(staging.policy(0)).stages.iter_mut();
             stages.flat_map(|stage| &mut stage.gate).for_each(|gate| gate.prometheus = Some(query.clone()));
         }
     }

@@ -90,13 +90,23 @@ fn each_way_of_publishing_reaches_canaries_and_shows_the_fault_of_the_state_mach
 }
 
 fn assert_passes(seed: u64) {
-    let (_, verdict) = crate::world::play(&crate::generate::history(seed), None);
+    let (_, verdict) = crate::world::play(&crate::generate::without_shares(seed), None);
     assert!(verdict.is_ok(), "seed {seed}: {verdict:?}");
 }
 
 #[test]
 fn canaries_that_are_lost_during_a_pause_still_hold_the_rollout() {
     [6_396, 11_430].into_iter().for_each(assert_passes);
+}
+
+#[test]
+fn an_outage_after_a_skipped_gate_only_holds_a_good_release() {
+    [26_046, 518_628].into_iter().for_each(assert_passes);
+}
+
+#[test]
+fn status_names_a_device_that_seems_to_have_failed_after_a_restore() {
+    assert_passes(2_658);
 }
 
 #[test]

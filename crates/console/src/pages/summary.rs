@@ -134,7 +134,9 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
                 let open = rollout.cells.values().filter(|cell| cell.state != CellState::Closed).count();
                 format!("{open} of {} open", text::count(rollout.cells.len() as u64, "domain"))
             }
-            _ if exposure.needs_roster() => format!("{} admitted", text::count(tidegate_model::roster::size(rollout), "device")),
+            _ if exposure.needs_roster() || pacing::fills_share(release, &policy) => {
+                format!("{} admitted", text::count(tidegate_model::roster::size(rollout), "device"))
+            }
             Some(share) => format!("{share}% admitted"),
             None => String::new(),
         };

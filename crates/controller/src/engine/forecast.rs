@@ -43,6 +43,31 @@ pub(super) struct Growth {
     pub(super) needed: u64,
     /// What is left of its bake, which begins once all targets have a slot.
     pub(super) bake: Span,
+    pub(super) skip: Option<Skip>,
+}
+
+/// What lets a stage skip the rest of its bake: so many more `devices` must have run the release for this `age`.
+pub(super) struct Skip {
+    pub(super) devices: u64,
+    pub(super) age: Span,
+    /// The ages of the updated devices that are younger, each with their number.
+    pub(super) young: Vec<(Span, u64)>,
+}
+
+impl Skip {
+    /// The time until they have. `successes` has the time until further devices succeed, and their number.
+    fn duration(&self, successes: impl Iterator<Item = (Span, u64)>) -> Option<Span> {
+        let left = |age: Span| Span::from_millis(self.age.as_millis().saturating_sub(age.as_millis()));
+        let young = self.young.iter().map(|(age, devices)| (left(*age), *devices));
+        let mut steps = Vec::from_iter(young.chain(successes.map(|(at, devices)| (at.plus(self.age), devices))));
+        steps.push((Span::ZERO, 0));
+        steps.sort_unstable();
+        let mut mature = 0;
+        steps.into_iter().find_map(|(at, devices)| {
+            mature += devices;
+            (mature >= self.devices).then_some(at)
+        })
+    }
 }
 
 impl Growth {
@@ -59,6 +84,8 @@ impl Growth {
             *proofs.entry(millis.div_ceil(step)).or_default() += devices;
         }
         let (mut slots, mut proven, mut full_at, mut proven_at) = (self.slots, admitted.proven, 0, 0);
+        let to_success = half(pace.check_interval).plus(pace.install);
+        let mut successes = vec![(half(pace.install), installing), (to_success, unstarted)];
         while let Some((at, devices)) = proofs.pop_first() {
             if proven < self.needed {
                 (proven, proven_at) = (proven + devices, at);
@@ -67,10 +94,13 @@ impl Growth {
             if earned > 0 {
                 *proofs.entry(at + STEPS).or_default() += earned;
                 (slots, full_at) = (slots + earned, at);
+                successes.push((Span::from_millis(step).times(at).plus(to_success), earned));
             }
         }
         let [full_after, proven_after] = [full_at, proven_at].map(|steps| Span::from_millis(step).times(steps));
-        (slots >= self.targets).then(|| proven_after.max(full_after.plus(self.bake)))
+        let skipped = self.skip.as_ref().and_then(|skip| skip.duration(successes.into_iter()));
+        let skipped = skipped.map(|after| after.max(full_after.plus(to_success)));
+        (slots >= self.targets).then(|| skipped.into_iter().fold(proven_after.max(full_after.plus(self.bake)), Span::min))
     }
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct Outlook {
     pub(crate) is_cut_off: bool,
     /// Devices have crashed, and the stage has taken over the bake of the one before it. It then has a bake of its own too.
     pub(crate) watches_crashes: bool,
+    /// See [`GateCounts::has_baked`](crate::gate_counts::GateCounts::has_baked).
+    pub(crate) has_baked: bool,
     /// All known targets, present or not, if the population is a whole stage.
     pub(crate) targets: Option<u64>,
 }
@@ -100,9 +102,14 @@ impl<'a> Observed<'a> {
         missing > 0 && (is_many || self.loses_slice())
     }
 
-    /// Whether a stage that admits devices without a slot must stop doing so until the lost devices return.
+    /// Whether a rollout that admits devices without a slot must stop doing so until the lost devices return.
     pub(crate) fn closes_stage(&self) -> bool {
-        self.tests.is_step && matches!(self.tests.pace, Pace::Stage | Pace::Closable) && self.loses_most()
+        let needs_no_slot = match self.tests.pace {
+            Pace::Stage => self.tests.is_step,
+            Pace::Open | Pace::Completed => true,
+            Pace::Widened | Pace::Waitlist => false,
+        };
+        needs_no_slot && self.tests.can_close && self.loses_most()
     }
 
     /// Whether most devices of the slice are overdue while others succeed. Only those others go on then.

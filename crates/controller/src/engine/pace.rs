@@ -1,8 +1,7 @@
-//! What limits the offers of a rollout. That decides whether a hold can protect devices, or only a pause.
+//! What limits the offers of a rollout. That decides whether a hold must also close it to protect devices.
 
 use tidegate_model::{Exposure, StageState, pacing, waitlist};
 
-use crate::limits::ROSTER_KEYS_MAX;
 use crate::rollout_view::RolloutView;
 
 /// What limits the offers of a rollout.
@@ -14,9 +13,7 @@ pub(crate) enum Pace {
     Widened,
     /// A waitlist. Devices that are not on it need no slot.
     Waitlist,
-    /// Nothing, because the stage is open to all devices, unless a hold [closes](tidegate_model::Rollout::is_closed) it.
-    Closable,
-    /// Nothing: the last gate has passed, or devices bypass the stage.
+    /// Nothing: the stage is open to all devices, or the last gate has passed.
     Open,
     /// Nothing, and the rollout has completed, so unchanged checks are not logged for it.
     Completed,
@@ -28,7 +25,8 @@ impl Pace {
         // After a full roster, an outage is the likelier cause of lost contact, and the rollout should outlast it.
         let was_opened_early = || {
             pacing::current_exposure(view.release(), &view.policy) == Some(&Exposure::All)
-                && rollout.admitted.len() + rollout.dismissed.len() < ROSTER_KEYS_MAX
+                && !view.fills_share()
+                && view.has_free_slot()
         };
         if !view.has_continuous_gate() {
             Self::Stage
@@ -36,8 +34,6 @@ impl Pace {
             Self::Waitlist
         } else if rollout.was_completed {
             Self::Completed
-        } else if was_opened_early() && view.can_close() {
-            Self::Closable
         } else if rollout.stage_state == StageState::Passed || was_opened_early() {
             Self::Open
         } else if view.stages_for_others().any(|index| index < rollout.stage_index) {

@@ -10,7 +10,7 @@ use tidegate_fleet::FleetState;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
-use super::forecast::{Growth, Pace};
+use super::forecast::{Growth, Pace, Skip};
 use super::learned::install_time;
 use super::slice_set::SliceSet;
 use super::{Census, Membership, Observed, Outlook, Overtaken, Population, TestVerdict, Tests};
@@ -19,8 +19,8 @@ use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::ledgers::Ledgers;
 use crate::limits::{
-    ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
-    INSTALL_PERCENTILE, OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SPARE_KNOWN_PART,
+    ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, GROWTH_PART_MIN, INSTALL_PERCENTILE,
+    OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 
@@ -98,15 +98,27 @@ impl<'a> Slots<'a> {
         let is_idle = admitted.pending() == 0 && (admitted.started() == 0 || admitted.proven > 0) && !self.is_growing();
         counts.awaits_blocked = needs_blocked && is_idle;
         counts.is_growing |= needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
-        let observed = Observed::new(
-            self.tests,
-            population,
-            Outlook { is_grown: !counts.is_growing, is_stuck, ..self.outlook(domain, needs_blocked) },
-        );
+        counts.has_baked = counts.crashed == 0 && self.has_baked();
+        let outlook = self.outlook(domain, needs_blocked);
+        let outlook = Outlook { is_grown: !counts.is_growing, is_stuck, has_baked: counts.has_baked, ..outlook };
+        let observed = Observed::new(self.tests, population, outlook);
         counts.census = *admitted;
         counts.mostly_waits = observed.mostly_waits();
         counts.looks_bad = self.tests.looks_worse(admitted) || self.tests.is_doubtful(admitted, admitted.failed_late);
         observed
+    }
+
+    fn has_baked(&self) -> bool {
+        let admitted = &self.population.admitted;
+        admitted.total() == admitted.healthy() + admitted.failed + admitted.deferred
+            && pacing::can_skip_bake(self.view.release(), &self.view.policy)
+            && self.tests.passes_alone(admitted, self.mature())
+    }
+
+    /// The proven devices of the stage that have outlasted the window in which a crash is a strike.
+    fn mature(&self) -> u64 {
+        let Population { admitted, inherited, .. } = self.population;
+        admitted.healthy().saturating_sub(self.tests.unsettled.young).min(admitted.proven).saturating_sub(inherited.healthy())
     }
 
     /// Whether its lost canaries keep all remaining devices from a stacked release. The brakes do not count, because they end by themselves.
@@ -134,7 +146,12 @@ impl<'a> Slots<'a> {
         let serial = self.max_unavailable().map(|limit| pace.serial_update().times(left.div_ceil(limit)));
         let soaking = self.ledger.ages.of_last(admitted.soaking, self.now);
         let needed = self.tests.failures.healthy_to_pass(admitted.failed).max(targets.div_ceil(2));
-        let growth = Growth { slots: self.allowance()?, factor: proven.factor, targets, needed, bake: own_bake };
+        let skip = pacing::can_skip_bake(self.view.release(), policy).then(|| {
+            let (devices, age) = (self.tests.failures.healthy_to_pass(admitted.failed), self.ledger.rules().crash_window());
+            let young = self.ledger.ages.of_last(self.tests.unsettled.young, self.now);
+            Skip { devices: devices.saturating_sub(self.mature()), age, young: young.collect() }
+        });
+        let growth = Growth { slots: self.allowance()?, factor: proven.factor, targets, needed, bake: own_bake, skip };
         let remaining = bakes.fold(growth.duration(pace, admitted, soaking)?.max(serial.unwrap_or_default()), Span::plus);
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
     }
@@ -163,7 +180,7 @@ impl<'a> Slots<'a> {
     fn covers_targets(&self, more: u64) -> bool {
         let summary = self.ledger.summary();
         let waiting = if self.unblocked_checked_at().is_some_and(|at| self.now < at) {
-            summary.roster_members.saturating_sub(self.population.admitted.started())
+            summary.roster_members.saturating_sub(summary.beyond_share + self.population.admitted.started())
         } else {
             summary.counts.stage.blocked_awaited + summary.present + more
         };
@@ -302,9 +319,10 @@ impl<'a> Slots<'a> {
         Some(earned.min(self.ceiling().unwrap_or(u64::MAX)) + inherited.total())
     }
 
-    /// The most slots, if a later stage admits only a share of the targets.
+    /// The most slots, if the stage fills a share of the roster, or a later one admits only a share of the targets.
     fn ceiling(&self) -> Option<u64> {
-        let share = pacing::ceiling(&self.view.policy, self.view.rollout().stage_index as usize)?;
+        let own = self.view.filled_share().filter(|(_, basis)| *basis == Basis::Roster).map(|(share, _)| share);
+        let share = own.or_else(|| pacing::ceiling(&self.view.policy, self.view.rollout().stage_index as usize))?;
         Some(crate::roster::share_of(share, self.ledger.summary().roster_members))
     }
 
@@ -321,10 +339,11 @@ impl<'a> Slots<'a> {
 
     /// The slots that need no proof: as many as `configured`, or fewer in a small fleet.
     fn canaries(&self, configured: u32) -> u64 {
-        let known = self.live_devices(u64::from(configured) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
+        let known =
+            self.live_devices(u64::from(configured) * pacing::FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
         let Population { admitted, inherited, .. } = self.population;
         let (own, first_max) = (known.saturating_sub(inherited.total()), configured.max(1).into());
-        let first = canaries(configured, own);
+        let first = pacing::first_slots(configured, own);
         // The few canaries of a small fleet may all have users who never agree.
         let has_spare = admitted.deferred >= first;
         if has_spare { own.div_ceil(SPARE_KNOWN_PART).max(own.div_ceil(3).min(2)).clamp(first, first_max) } else { first }
@@ -389,12 +408,23 @@ impl<'a> Slots<'a> {
         let (rules, rollout) = (self.ledger.rules(), self.view.rollout());
         let is_tracked = are_others_absent || rollout.dismissed.len() >= rollout.admitted.len();
         let is_preferred = move |it: &Candidate<'a>| it.is_present && (is_tracked || !rules.is_singled_out(it.key));
-        let present = self.ledger.present().take_while(move |_| prefers_present).filter(is_preferred);
-        let others = self.ledger.candidates().take_while(move |_| !are_others_absent);
+        let present = self.within_share(self.ledger.present()).take_while(move |_| prefers_present).filter(is_preferred);
+        let others = self.within_share(self.ledger.candidates()).take_while(move |_| !are_others_absent);
         let others = others.filter(move |candidate| !(prefers_present && is_preferred(candidate)));
         let absent = self.absent_slices();
         let others = others.filter(move |candidate| candidate.is_present || !absent.contains(candidate));
         present.chain(others).take_while(move |_| has_capacity)
+    }
+
+    /// Those of a queue that are within the share that the stage fills. A small share may contain no active device, so the first one
+    /// counts too until any has begun.
+    fn within_share<I: Iterator<Item = Candidate<'a>>>(&self, queue: I) -> impl Iterator<Item = Candidate<'a>> + use<'a, I> {
+        let may_top_up = self.may_top_up();
+        queue.enumerate().take_while(move |(place, it)| it.is_in_share || may_top_up && *place == 0).map(|(_, it)| it)
+    }
+
+    fn may_top_up(&self) -> bool {
+        self.population.admitted.started() == self.population.inherited.started()
     }
 
     /// The slices that have lost as many slots to absent devices as they have, such as a retired model. Trying the rest a few at a
@@ -421,16 +451,16 @@ impl<'a> Slots<'a> {
         let has_passed = self.ledger.rules().has_passed;
         let takes_turns = has_passed || !has_evidence || (self.population.admitted.healthy() > 0 && !self.covers_targets(0));
         let again = self.ledger.dismissed(has_evidence || has_passed).take_while(move |_| takes_turns);
-        self.fresh().chain(again.filter(|candidate| self.may_rejoin(candidate.key)))
+        self.fresh().chain(again.filter(|it| self.may_rejoin(it.key) && (it.is_in_share || self.may_top_up())))
     }
 
     /// The dismissed devices that get the slots of a `proven` exposure which nobody claims.
     fn second_turns(&self) -> impl Iterator<Item = Candidate<'a>> {
         let is_due = self.population.admitted.proven > 0
             && self.allowance().is_some()
-            && self.ledger.candidates().next().is_none()
+            && self.within_share(self.ledger.candidates()).next().is_none()
             && !self.ledger.rules().has_passed;
-        self.ledger.dismissed(false).take_while(move |_| is_due).filter(|candidate| self.may_rejoin(candidate.key))
+        self.ledger.dismissed(false).take_while(move |_| is_due).filter(|it| it.is_in_share && self.may_rejoin(it.key))
     }
 
     /// The devices that get a slot next. One may occur twice.
@@ -477,14 +507,17 @@ impl<'a> Slots<'a> {
         let mut free_windowed = self.free_in(|it| Some(&it.windowed));
         let mut free_carried = self.free_in(|it| Some(&it.carried));
         let mut free_by_board: BTreeMap<Option<&str>, u64> = BTreeMap::from([(None, u64::MAX)]);
+        let is_empty = self.population.admitted.total() == self.population.inherited.total();
         let mut free_by_trait: BTreeMap<&str, u64> = BTreeMap::new();
-        for Candidate { key, slices: Membership { model, board, is_windowed, is_carried }, traits, is_new, .. } in
-            self.candidates()
+        for Candidate {
+            key, slices: Membership { model, board, is_windowed, is_carried }, traits, is_new, is_in_share, ..
+        } in self.candidates()
         {
             let left = free_by_model.entry(model).or_insert_with(|| self.free_in(|it| it.models.get(model)));
             let is_full = |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in_trait(name)) == 0;
             let left_of_board = free_by_board.entry(board).or_insert_with(|| self.free_in(|it| it.boards.get(board?)));
             if *left == 0
+                || !(is_in_share || is_empty && joining.is_empty())
                 || *left_of_board == 0
                 || (is_windowed && free_windowed == 0)
                 || (is_carried && free_carried == 0)
@@ -498,7 +531,7 @@ impl<'a> Slots<'a> {
             free_windowed -= u64::from(is_windowed);
             free_carried -= u64::from(is_carried);
             (*left, capacity, free) = (*left - 1, capacity - usize::from(is_new), free - 1);
-            if free == 0 || (is_new && capacity == 0) {
+            if free == 0 || !is_in_share || (is_new && capacity == 0) {
                 break;
             }
         }
@@ -524,10 +557,4 @@ impl<'a> Slots<'a> {
 /// The slots of devices that start with `first`, and earn `factor` more with each proven device.
 fn earned(first: u64, factor: u32, proven: u64) -> u64 {
     first + u64::from(factor) * proven
-}
-
-/// How many of so many `targets` a paced stage admits before any has proven the release. Its exposure allows `first`.
-#[must_use]
-pub fn canaries(first: u32, targets: u64) -> u64 {
-    (targets / FIRST_KNOWN_PART).clamp(1, first.max(1).into())
 }

@@ -31,6 +31,8 @@ pub(crate) struct Tests {
     /// Whether passing the stage may admit many devices at once. Otherwise only proof admits them.
     pub(super) is_step: bool,
     pub(super) pace: Pace,
+    /// See [`Timing::can_close`].
+    pub(super) can_close: bool,
 }
 
 impl Tests {
@@ -59,6 +61,7 @@ impl Tests {
             has_roster: stage.exposure.needs_roster(),
             is_step: !matches!(stage.exposure, Exposure::Proven(_)),
             pace: timing.pace,
+            can_close: timing.can_close,
         })
     }
 
@@ -78,6 +81,7 @@ impl Tests {
             has_roster: true,
             is_step: false,
             pace: Pace::Stage,
+            can_close: true,
         }
     }
 

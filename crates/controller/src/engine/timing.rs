@@ -31,6 +31,8 @@ pub(crate) struct Timing {
     /// See [`Self::may_wait`].
     pub(super) expects_waits: bool,
     pub(super) pace: Pace,
+    /// Whether a hold can keep the release from all devices without a slot.
+    pub(super) can_close: bool,
     /// When the stage of a completed rollout settled. Unchanged checks were logged at least until then.
     pub(super) settled_at: Option<Timestamp>,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
@@ -73,6 +75,7 @@ impl Timing {
             needs_user: view.release().install_mode != InstallMode::Auto,
             expects_waits: true,
             pace,
+            can_close: view.can_close(),
             settled_at: rollout.stage_settled_at.filter(|_| is_completed),
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             rolled_back_at: withdrawal::rollback_since(rollout),

@@ -118,7 +118,9 @@ impl<'a> Slots<'a> {
     /// waitlist for them, so the stage before a widening must wait.
     pub(super) fn would_open_blocked_slice(&self) -> bool {
         let next = self.view.rollout().stage_index as usize + 1;
-        let ends_pacing = next < self.view.policy.stages.len() && !pacing::continues_pace(&self.view.policy, next);
+        let ends_pacing = next < self.view.policy.stages.len()
+            && !pacing::continues_pace(&self.view.policy, next)
+            && !pacing::will_fill_share(self.view.release(), &self.view.policy);
         ends_pacing && self.taken() < ROSTER_KEYS_MAX && !self.uncovered().is_empty()
     }
 

@@ -37,6 +37,7 @@ pub(super) struct Details {
     pub(super) traits: Traits,
     /// Whether it has a sighting since the stage opened.
     pub(super) is_present: bool,
+    pub(super) is_in_share: bool,
     pub(super) claim: Claim,
 }
 

@@ -17,7 +17,7 @@ pub(super) enum Entry {
     /// It belongs to the cohort, and its record limits the roster to registered devices.
     Registered,
     /// It matches the stage and was seen within the active window.
-    RosterMember { is_registered: bool },
+    RosterMember { is_registered: bool, is_in_share: bool },
     /// It is in service, belongs to the cohort and matches the stage.
     Member { cell: Option<Label> },
     /// It started in a stage that has passed and had a sequential test.

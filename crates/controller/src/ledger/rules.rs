@@ -72,6 +72,8 @@ pub(crate) struct Rules {
     /// Its limits on device metrics.
     pub(super) metrics: Vec<crate::metrics::Limit>,
     index: u32,
+    /// The share by position that the stage fills.
+    share: Option<Ppm>,
     salt: Option<Salt>,
     /// Whether the devices with an attempt stand in for the roster.
     pub(crate) has_dropped_roster: bool,
@@ -168,7 +170,8 @@ impl Rules {
                 .gate
                 .as_ref()
                 .filter(|_| has_passed && !is_completed)
-                .and_then(|gate| rollout.bake_ends_at(None, gate.bake)),
+                .and_then(|gate| rollout.bake_ends_at(None, gate.bake))
+                .map(|at| rollout.late_pacing.map_or(at, |pacing| pacing.since.min(at))),
             has_dropped_roster: tidegate_model::roster::was_dropped(rollout),
             prefers_registered: !pacing::samples_all_targets(stage),
             earlier_selectors: earlier().map(|(earlier, _)| earlier.selector.clone()).collect(),
@@ -199,6 +202,7 @@ impl Rules {
             cohort: release.cohort.clone(),
             stage: stage.clone(),
             index: rollout.stage_index,
+            share: view.filled_share().filter(|(_, basis)| *basis == Basis::Hash).map(|(share, _)| share),
             salt: rollout.salt,
             active_window: product.active_window,
             acknowledged,
@@ -276,19 +280,20 @@ impl Rules {
         }
         let cell = self.cell_of(&row.known).map(|cell| labels.intern(cell));
         let is_unstarted = self.is_member(row) && !self.has_started(row);
+        let is_in_share = || self.is_in_share(&row.known);
         let while_active = || Period::until(self.inactive_at(&row.known));
         // A device that has yielded its slot needs a new offer, so the waitlist must pace it too.
         let has_yielded = self.has_passed && self.slot(row) == Some(Slot::Dismissed);
-        if has_yielded || is_unstarted && (self.has_passed || row.is_blocked()) {
+        if has_yielded || is_unstarted && (self.has_passed || row.is_blocked() && is_in_share()) {
             emit(Entry::Unstarted(self.slices_of(row, labels)), while_active());
             let traits = self.traits_of(row, labels).into_iter().flatten();
             traits.for_each(|slice| emit(Entry::UnstartedInSlice(slice), while_active()));
         }
         if is_unstarted && row.is_blocked() {
             let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
-            let (is_awaited, is_admitted) = (!self.is_left_out(row), self.admits_at_end(row));
+            let (is_awaited, is_admitted) = (!self.is_left_out(row) && is_in_share(), self.admits_at_end(row));
             emit(Entry::Blocked { cell, is_awaited, is_admitted, is_stranded }, while_active());
-        } else if is_unstarted && pacing::is_paced(&self.stage) && self.is_present(row) {
+        } else if is_unstarted && pacing::is_paced(&self.stage) && self.is_present(row) && is_in_share() {
             emit(Entry::Present, while_active());
         }
         if let Some(period) = self.unfinished_period(row) {
@@ -368,7 +373,8 @@ impl Rules {
             Exposure::All | Exposure::Percent { .. } | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => false,
         };
         if is_sized_by_fleet && self.is_member(row) && !self.is_left_out(row) {
-            emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
+            let is_in_share = self.is_in_share(&row.known);
+            emit(Entry::RosterMember { is_registered, is_in_share }, Period::until(self.inactive_at(&row.known)));
         }
         let healthy_since = row.attempt.and_then(Attempt::healthy_since).filter(|_| row.is_on_roster && self.timing.is_none());
         if let (Exposure::Proven(proven), Some(since)) = (&self.stage.exposure, healthy_since) {
@@ -418,6 +424,11 @@ impl Rules {
         let is_of_earlier_stage = || self.carried_selectors.iter().any(|selector| selector.matches(&row.known));
         (row.is_dismissed && self.is_pacing_ended || (row.is_dismissed || row.is_on_roster) && is_of_earlier_stage())
             && row.attempt.is_none_or(|attempt| attempt.began_in(self.index))
+    }
+
+    /// False if the stage fills a share by position, and the device is beyond it.
+    fn is_in_share(&self, known: &Known<'_>) -> bool {
+        self.share.zip(self.salt).is_none_or(|(share, salt)| share.admits(salt.position(known.key.as_str())))
     }
 
     fn has_started(&self, row: &DeviceRow<'_>) -> bool {

@@ -48,7 +48,8 @@ pub(super) fn of(
     for (entry, devices) in entries {
         match entry {
             Entry::Registered => sums.summary.has_registered = true,
-            Entry::RosterMember { is_registered } => {
+            Entry::RosterMember { is_registered, is_in_share } => {
+                sums.summary.beyond_share += devices * u64::from(!is_in_share);
                 members += devices;
                 registered_members += devices * u64::from(is_registered);
             }
@@ -178,7 +179,7 @@ pub(super) fn is_stopped(catalog: &Catalog, rules: &Rules, release: &str) -> boo
         RolloutState::Paused => true,
         RolloutState::RolledBack => !withdrawal::is_superseded_healthy(&stored.body),
         // Most devices run it, also if its waitlist is held, so a later release has no other control group.
-        RolloutState::Completed => stored.body.disabled,
+        RolloutState::Completed => stored.body.disabled || stored.body.rollout.is_closed() && loses_devices(&stored.body),
         RolloutState::Draft | RolloutState::Active => stored.body.disabled || loses_devices(&stored.body),
     })
 }

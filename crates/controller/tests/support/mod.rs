@@ -4,19 +4,20 @@ mod sliced;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
 
 use tidegate_controller::status::{Status, Statuses};
-use tidegate_controller::{Controller, Progress, explain};
-use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
-use tidegate_fleet::{Event, EventKind, FleetState, IngestResult, Sighting};
-use tidegate_machine::settings::CLUSTER_VERSION_MAX;
-use tidegate_machine::{Code, Genesis, State, apply, sub_status};
+use tidegate_controller::{Controller, Progress, RolloutView, explain};
+use tidegate_eligibility::{Request, Snapshot, decide};
+use tidegate_fleet::{Event, EventKind, FleetState, Sighting};
+use tidegate_machine::{Code, Rejection, sub_status};
 use tidegate_model::{
     Basis, Bundle, BundleId, Cohort, CohortId, Command, Delete, Device, DeviceKey, Document, DomainOrder, Domains, Entry,
     Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Ppm,
-    Principal, Product, ProductId, Release, ReleaseId, ReleaseSpec, RequestId, Retry, Seed, Selector, Span, Spec, Stage,
-    Timestamp, Transition, Verb, VersionText,
+    Principal, Product, ProductId, Release, ReleaseId, ReleaseSpec, Retry, Seed, Selector, Span, Spec, Stage, Timestamp,
+    Transition, Verb, VersionText,
 };
+use tidegate_virtual::{Cluster, Driver};
 
 pub const HOUR: u64 = 3_600;
 pub use self::sliced::Sliced;
@@ -140,16 +141,12 @@ pub const ADVANCE: Verb = Verb::Advance { domain: None };
 /// A cluster of one, with its controller.
 #[derive(Clone)]
 pub struct Runner {
-    pub state: State,
-    pub fleet_state: FleetState,
+    pub cluster: Cluster,
     pub store: Store,
     had_blocked: bool,
     passes: u64,
-    pub now: Timestamp,
-    pub controller: Controller,
     /// Runs beside `controller`, and is compared with it.
     pub sliced: Sliced,
-    index: u64,
     events: u64,
     /// Config versions at which the controller changed something.
     pub steered: Vec<u64>,
@@ -160,18 +157,17 @@ pub struct Runner {
 impl Runner {
     /// Product `os`, cohort `stable` with the adopted release `r0`, drafts `r1` and `r2`.
     pub fn new() -> Self {
-        let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: true };
-        let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
+        let seeds = |entry: u64| {
+            let mut seed = [7; 32];
+            seed[..8].copy_from_slice(&entry.to_be_bytes());
+            Seed(seed)
+        };
         let mut runner = Self {
-            state,
-            fleet_state: FleetState::new(),
+            cluster: Cluster::new(Controller::default(), START, seeds),
             store: Store::default(),
             had_blocked: false,
             passes: 0,
-            now: START,
-            controller: Controller::default(),
             sliced: Sliced::new(4),
-            index: 0,
             events: 0,
             steered: Vec::new(),
             audited: Vec::new(),
@@ -193,34 +189,17 @@ impl Runner {
     }
 
     pub fn propose(&mut self, principal: &str, command: Command) -> Result<u64, Code> {
-        self.index += 1;
-        let mut seed = [7; 32];
-        seed[..8].copy_from_slice(&self.index.to_be_bytes());
-        let cleared = match &command {
-            Command::Transition(Transition { release, verb: Verb::Clear { device }, .. }) => {
-                Some((release.clone(), device.clone()))
-            }
-            _ => None,
-        };
-        let entry = Entry {
-            proposed_at: self.now,
-            principal: Principal::new(principal).unwrap(),
-            auth_epoch: u64::MAX,
-            request_id: RequestId::new(&format!("q{}", self.index)).unwrap(),
-            seed: Seed(seed),
-            command,
-        };
-        let applied = apply(&mut self.state, self.index, &entry);
-        self.fleet_state.apply_changes(&applied.changes, self.now);
-        self.audited.push(applied.audit.action.clone());
-        if let Some((release, device)) = cleared.filter(|_| applied.result.is_ok()) {
-            let bundle = self.release(release.as_str()).bundle.clone();
-            self.fleet_state.clear(&os(), &device, &bundle);
-        }
-        applied.result.map(|outcome| outcome.config_version).map_err(|rejection| {
+        let entry = self.cluster.entry(Principal::new(principal).unwrap(), command);
+        self.apply_entry(&entry).map_err(|rejection| {
             eprintln!("refused: {rejection}");
             rejection.code
         })
+    }
+
+    fn apply_entry(&mut self, entry: &Entry) -> Result<u64, Box<Rejection>> {
+        let applied = self.cluster.apply(entry);
+        self.audited.push(applied.audit.action.clone());
+        applied.result.map(|outcome| outcome.config_version).map_err(Box::new)
     }
 
     /// The commands that are due. Asserts that a new controller, which reads every device, agrees with the running one.
@@ -228,17 +207,17 @@ impl Runner {
         // Every test thus reads a mix of stored and unstored rows.
         self.passes += 1;
         if self.passes.is_multiple_of(3) {
-            self.store.flush(&mut self.fleet_state);
+            self.store.flush(&mut self.cluster.fleet_state);
         }
-        let (state, fleet_state, now) = (&self.state, &self.fleet_state, self.now);
+        let Cluster { state, fleet_state, controller, now, .. } = &mut self.cluster;
+        let (state, fleet_state, now) = (&*state, &*fleet_state, *now);
         let mut new = Controller::default();
-        (new.is_log_full, new.outage) = (self.controller.is_log_full, self.controller.outage);
-        let commands = self.controller.due(state, fleet_state, now);
+        (new.is_log_full, new.outage) = (controller.is_log_full, controller.outage);
+        let commands = controller.due(state, fleet_state, now);
         // A new controller starts the leases of slots again, and does not know when a target stopped being blocked. Then only the
         // counts can be compared.
         let releases = Vec::from_iter(state.catalog().releases().keys().cloned());
-        let has_stranded =
-            self.controller.counters(state, fleet_state, &releases, now).values().any(|counters| counters.blocked > 0);
+        let has_stranded = controller.counters(state, fleet_state, &releases, now).values().any(|counters| counters.blocked > 0);
         self.had_blocked |= has_stranded || !state.catalog().holds().is_empty() || !state.catalog().failures().is_empty();
         // Nor does it have the results of queries.
         let has_query = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.prometheus.is_some());
@@ -247,12 +226,14 @@ impl Runner {
         let has_own_times = |stage: &Stage| {
             stage.reassigns_slots() || (self.had_blocked && stage.has_test()) || has_query(stage) || has_turns(stage)
         };
-        let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
+        // A rollout gives slots also in a share and after its last gate.
+        let views = state.catalog().releases().values().map(|stored| RolloutView::of(state.catalog(), stored));
+        let has_leases = views.into_iter().any(|view| view.policy.stages.iter().chain(view.stage()).any(has_own_times));
         assert!(has_leases || commands == new.due(state, fleet_state, now), "{commands:?}");
-        self.sliced.check(&mut self.controller, &commands, has_leases, (state, fleet_state, now));
+        self.sliced.check(controller, &commands, has_leases, (state, fleet_state, now));
         for release in state.catalog().releases().keys() {
             let [running, new] =
-                [&mut self.controller, &mut new].map(|controller| controller.explain(state, fleet_state, release, now).unwrap());
+                [&mut *controller, &mut new].map(|controller| controller.explain(state, fleet_state, release, now).unwrap());
             assert_eq!((running.counts, running.known), (new.counts, new.known));
             assert!(has_leases || running == new, "{running:?} != {new:?}");
         }
@@ -264,51 +245,17 @@ impl Runner {
         (std::mem::take(&mut self.fleet_state), std::mem::take(&mut self.store))
     }
 
-    pub fn next_due(&mut self) -> Option<Timestamp> {
-        self.controller.next_due(&self.state, &self.fleet_state, self.now)
-    }
-
     /// Runs the controller until it converges, and asserts that no command is rejected.
     pub fn settle(&mut self) {
-        for _ in 0..200 {
-            let commands = self.due();
-            if commands.is_empty() {
-                return;
-            }
-            for command in commands {
-                let what = format!("{command:?}");
-                match self.propose("controller", command) {
-                    Ok(version) => self.steered.push(version),
-                    Err(Code::Conflict) => {}
-                    Err(code) => panic!("{code:?} for {what}"),
-                }
-            }
-        }
-        panic!("no fixed point: {:?}", self.due());
+        self.converge().unwrap();
     }
 
     /// Time passes; the controller acts at each instant at which something falls due.
     pub fn at(&mut self, secs: u64) -> &mut Self {
-        let goal = after(secs);
-        assert!(goal >= self.now, "time never goes back");
-        for _ in 0..10_000 {
-            match self.next_due().filter(|at| *at <= goal) {
-                Some(at) => {
-                    assert!(at > self.now, "the next instant lies ahead");
-                    self.now = at;
-                    self.settle();
-                }
-                None => {
-                    self.now = goal;
-                    let before = self.state.digest();
-                    self.settle();
-                    // `next_due` must have predicted every time-driven command.
-                    assert_eq!(before, self.state.digest(), "unannounced");
-                    return self;
-                }
-            }
-        }
-        panic!("too many instants");
+        assert!(after(secs) >= self.now, "time never goes back");
+        self.advance_to(after(secs)).unwrap();
+        assert_eq!(self.due(), [], "`next_due` must have predicted every time-driven command");
+        self
     }
 
     pub fn apply(&mut self, specs: Vec<Spec>) -> &mut Self {
@@ -365,7 +312,7 @@ impl Runner {
                 offered: release.map(release_id),
                 timing: None,
             };
-            self.fleet_state.record_sighting(&sighting, self.now);
+            self.record(&sighting);
         }
         self.settle();
         self
@@ -374,13 +321,13 @@ impl Runner {
     /// Records that a known device was offered `r1`, without running the controller.
     pub fn offer(&mut self, device: usize) {
         let known = self.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-        self.fleet_state.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, self.now);
+        self.record(&Sighting { offered: Some(release_id("r1")), ..known });
     }
 
     /// An unchanged check of the device is logged.
     pub fn refresh(&mut self, device: usize) {
         let known = self.fleet_state.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
-        self.fleet_state.record_sighting(&known, self.now);
+        self.record(&known);
     }
 
     /// Each device reports one event for a release.
@@ -388,7 +335,7 @@ impl Runner {
         for number in devices {
             self.events += 1;
             let event = event(&format!("e{}", self.events), &format!("d{number}"), release, kind, self.now);
-            self.take_in(&event);
+            self.ingest(&event);
         }
         self.settle();
         self
@@ -405,12 +352,12 @@ impl Runner {
     pub fn notes(&mut self, device: usize, release: &str, kind: EventKind, code: &str) -> &mut Self {
         self.events += 1;
         let reported = event(&format!("e{}", self.events), &format!("d{device}"), release, kind, self.now);
-        self.take_in(&Event { code: code.to_owned(), ..reported });
+        self.ingest(&Event { code: code.to_owned(), ..reported });
         self
     }
 
-    pub fn take_in(&mut self, event: &Event) -> IngestResult {
-        tidegate_controller::ingest(&mut self.fleet_state, self.state.catalog(), event, self.now)
+    pub fn record(&mut self, sighting: &Sighting) {
+        self.cluster.fleet_state.record_sighting(sighting, self.cluster.now);
     }
 
     pub fn release(&self, id: &str) -> &Release {
@@ -445,8 +392,8 @@ impl Runner {
 
     /// Reads the status that the leader would report.
     pub fn with_status<T>(&mut self, id: &str, read: impl FnOnce(&Status<'_>) -> T) -> T {
-        let counters = self.controller.counters(&self.state, &self.fleet_state, &[release_id(id)], self.now);
-        read(&Statuses::new(&self.state, self.now).of(self.release(id), counters.values().next()))
+        let counters = self.counters(&release_id(id));
+        read(&Statuses::new(&self.state, self.now).of(self.release(id), counters.as_ref()))
     }
 
     pub fn explain(&self, id: &str) -> Progress {
@@ -461,8 +408,7 @@ impl Runner {
 
     /// The decision for a device on r0.
     pub fn decision(&self, device: &str, attributes: &[(&str, &str)]) -> String {
-        let stamp = Stamp { config_version: self.state.config_version(), epoch: 1, applied_index: self.index };
-        let snapshot = Snapshot::of(self.state.catalog(), stamp);
+        let snapshot = Snapshot::of(self.state.catalog(), self.state.stamp());
         let request = Request { product: "os", device: Some(device), release: Some("r0"), attributes, ..Request::default() };
         let decision = decide(&snapshot, &request, self.now);
         match decision.target.and_then(|target| target.release) {
@@ -473,8 +419,7 @@ impl Runner {
 
     /// Devices `0..count` that are offered this release.
     pub fn offered(&self, count: usize, release: &str) -> BTreeSet<usize> {
-        let stamp = Stamp { config_version: self.state.config_version(), epoch: 1, applied_index: self.index };
-        let snapshot = Snapshot::of(self.state.catalog(), stamp);
+        let snapshot = Snapshot::of(self.state.catalog(), self.state.stamp());
         let is_offered = |number: &usize| {
             let device = format!("d{number}");
             let request = Request { product: "os", device: Some(&device), release: Some("r0"), ..Request::default() };
@@ -484,6 +429,36 @@ impl Runner {
                 .is_some_and(|id| id.as_str() == release)
         };
         (0..count).filter(is_offered).collect()
+    }
+}
+
+impl Driver for Runner {
+    const ROUNDS_MAX: usize = 200;
+
+    fn cluster(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
+    fn round(&mut self) -> Vec<Command> {
+        self.due()
+    }
+
+    fn apply_step(&mut self, entry: Entry) -> Result<(), Box<Rejection>> {
+        self.apply_entry(&entry).map(|version| self.steered.push(version))
+    }
+}
+
+impl Deref for Runner {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        &self.cluster
+    }
+}
+
+impl DerefMut for Runner {
+    fn deref_mut(&mut self) -> &mut Cluster {
+        &mut self.cluster
     }
 }
 

@@ -39,13 +39,13 @@ pub(crate) struct ReleaseView {
     pub(crate) may_bypass: bool,
     /// Whether the trigger may still lie ahead: an embargo, and the first stage has not been left.
     pub(crate) has_embargo: bool,
-    /// Whether some devices need a slot, although its last stage has passed.
+    /// Whether some devices need a slot, whatever its stages admit.
     pub(crate) needs_slots: bool,
     /// Whether its dismissed devices do.
     pub(crate) has_waitlist: bool,
     /// Whether all devices that wait for a slot of a later release need one of this release.
     pub(crate) is_still_paced: bool,
-    /// Whether a hold limits its stages to the roster.
+    /// Whether a hold limits it to the roster.
     pub(crate) is_closed: bool,
     /// Whether its stages apply although it is not the latest.
     pub(crate) is_overtaken: bool,
@@ -65,6 +65,8 @@ pub(crate) struct Reached {
     pub(crate) is_passed: bool,
     /// It admits the roster in addition to its share.
     pub(crate) tops_up_share: bool,
+    /// It admits only the devices with a slot, whatever its exposure.
+    pub(crate) is_limited_to_slots: bool,
     /// It has passed, but admits no dismissed device.
     pub(crate) carries_waitlist: bool,
 }
@@ -143,7 +145,9 @@ impl ReleaseView {
             reached: reached(release, &policy.body),
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
             has_waitlist: waitlist::of(release, &policy.body).is_some(),
-            needs_slots: waitlist::of(release, &policy.body).is_some() || late_pacing::is_in_force(rollout),
+            needs_slots: waitlist::of(release, &policy.body).is_some()
+                || late_pacing::is_in_force(rollout)
+                || rollout.is_closed(),
             is_closed: rollout.is_closed(),
             is_still_paced: waitlist::takes_any_target(release, &policy.body),
             is_overtaken: continuous::is_overtaken(release, &policy.body),
@@ -211,6 +215,7 @@ fn reached(release: &Release, policy: &Policy) -> Vec<Reached> {
             passed: rollout.passed.iter().position(|passed| passed.name == of_policy.name),
             is_passed: stage < current || rollout.stage_state == tidegate_model::StageState::Passed,
             tops_up_share: of_policy.tops_up_share(),
+            is_limited_to_slots: pacing::is_limited_to_slots(release, policy, of_policy),
             carries_waitlist: pacing::carries_waitlist(release, policy, stage),
         })
         .collect()

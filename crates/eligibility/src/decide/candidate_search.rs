@@ -89,8 +89,9 @@ impl Search {
 #[cold]
 fn root_cause(context: &Context<'_, '_>, active: &Active, Node { view, .. }: &Node, failure: Failure) -> Failure {
     let stage = view.policy.body.stages.get(view.release().rollout.stage_index as usize);
-    let lacks_slot = failure.reason == Reason::NotInPhase
-        && stage.is_some_and(|stage| stage.reassigns_slots() && stage.exposure.needs_roster());
+    let has_slots = stage.is_some_and(|stage| stage.reassigns_slots() && stage.exposure.needs_roster())
+        || view.reached.last().is_some_and(|current| current.is_limited_to_slots);
+    let lacks_slot = failure.reason == Reason::NotInPhase && has_slots;
     if lacks_slot { check::test_holds(context, active, view).err().unwrap_or(failure) } else { failure }
 }
 

@@ -74,16 +74,19 @@ pub(super) fn past_later_waitlist(context: &Context<'_, '_>, view: &ReleaseView)
 
 /// Whether the device waits for a slot.
 pub(super) fn is_waitlisted(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
-    let is_paced = || late_pacing::is_in_force(&view.release().rollout) && is_board_closed(context, view);
+    let is_paced = || view.is_closed || late_pacing::is_in_force(&view.release().rollout) && is_board_closed(context, view);
     view.needs_slots && (view.has_waitlist && is_dismissed(context, view) || is_paced() && !has_slot(context, view))
 }
 
-/// A device without a key cannot get a slot, and one without software has nothing to lose.
+/// A device without software has nothing to lose.
 fn is_board_closed(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
-    !context.premises.is_unpaced
-        && context.facts.key.is_some()
+    can_get_slot(context)
         && late_pacing::needs_slot(view.release(), &view.policy.body, &context.facts)
         && !context.facts.request.version.is_some_and(is_nothing_installed)
+}
+
+fn can_get_slot(context: &Context<'_, '_>) -> bool {
+    !context.premises.is_unpaced && context.facts.key.is_some()
 }
 
 fn without_slot(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
@@ -138,6 +141,8 @@ fn exposed(
     let on_roster = || has_slot(context, view);
     let is_admitted = match exposure {
         _ if view.is_closed => on_roster(),
+        _ if reached.is_limited_to_slots && on_roster() => true,
+        _ if reached.is_limited_to_slots && can_get_slot(context) => false,
         Exposure::All => !(reached.carries_waitlist && is_dismissed(context, view)),
         Exposure::Percent { share: Ppm::EVERYBODY, .. } => true,
         Exposure::Percent { share: Ppm::NOBODY, .. } => false,

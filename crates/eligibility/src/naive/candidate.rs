@@ -90,6 +90,7 @@ impl Device<'_> {
             || tidegate_model::late_pacing::is_in_force(&release.rollout)
                 && self.is_board_closed(release)
                 && self.needs_slot(release)
+            || release.rollout.is_closed() && !release.rollout.admitted.iter().any(|device| Some(device.as_str()) == self.key())
     }
 
     fn is_board_closed(&self, release: &Release) -> bool {
@@ -110,7 +111,7 @@ impl Device<'_> {
         if self.is_critical(release) { Ok(true) } else { Err(Reason::NotInPhase.into()) }
     }
 
-    fn policy(&self, release: &Release) -> Policy {
+    pub(crate) fn policy(&self, release: &Release) -> Policy {
         let stored = self.catalog.policies().get(&release.id);
         stored.map_or_else(|| Policy::implicit(release.id.clone()), |stored| stored.body.clone())
     }
@@ -229,8 +230,10 @@ impl Device<'_> {
             None if is_current => &stage.exposure,
             None => return Err(denial(None)),
         };
+        let is_limited = tidegate_model::pacing::is_limited_to_slots(release, &self.policy(release), stage);
         let admits = match exposure {
             _ if rollout.is_closed() => on_roster(),
+            _ if is_limited && !no_key => on_roster(),
             Exposure::All => true,
             Exposure::Percent { share, .. } if share.get() == 1_000_000 => true,
             Exposure::Percent { share, .. } if share.get() == 0 => false,

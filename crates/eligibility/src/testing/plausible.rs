@@ -177,6 +177,12 @@ fn rollout(release: &mut Release, dice: &mut Dice, is_latest: bool, policy: &Pol
         rollout.passed.pop();
     }
     rollout.admitted = dice.some(40, &KEYS).into_iter().map(device_key).collect();
+    // These follow from other draws, so that the seeds of known cases keep their worlds.
+    rollout.paces_stages = rollout.admitted.len() % 2 == 1;
+    rollout.held = (rollout.open_barrier && rollout.frozen_since.is_some()).then(|| tidegate_model::Held {
+        signal: tidegate_model::Signal::Contact,
+        ..tidegate_model::Held::new(tidegate_model::HeldCause::NoReports, "lost")
+    });
     if let Some(domains) = &policy.stages[current].domains {
         let states =
             [CellState::Closed, CellState::Open, CellState::Settled, CellState::Passed, CellState::Passed, CellState::Failed];

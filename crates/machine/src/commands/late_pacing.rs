@@ -1,8 +1,6 @@
 //! Begins and ends the [pacing after the last gate](tidegate_model::late_pacing), and moves it between the releases of a cohort.
 
-use tidegate_model::{
-    Exposure, LatePacing, Policy, Release, ReleaseId, Rollout, RolloutState, late_pacing, limits, pacing, waitlist,
-};
+use tidegate_model::{Exposure, LatePacing, Policy, Release, ReleaseId, Rollout, RolloutState, late_pacing, pacing, waitlist};
 
 use crate::commands::held;
 use crate::edit::{BumpRevision, Edit};
@@ -13,8 +11,8 @@ use crate::settings::SAFE_DEFAULTS;
 /// Begins it for a rollout whose last gate has just passed, unless its stages had been opened to all devices.
 pub(crate) fn begin(edit: &Edit, release: &mut Release, policy: &Policy) {
     let is_opened = pacing::can_have_waitlist(policy) && pacing::current_exposure(release, policy) == Some(&Exposure::All);
-    let has_room = roster::slots(&release.rollout) < limits::DEVICE_KEYS_MAX;
-    if edit.settings.cluster_version < SAFE_DEFAULTS || !late_pacing::is_part_of(policy) || is_opened || !has_room {
+    let has_room = !roster::is_full(&release.rollout);
+    if edit.settings.cluster_version < SAFE_DEFAULTS || !pacing::outlasts_last_gate(policy) || is_opened || !has_room {
         return;
     }
     // These lost the slots of an earlier stage, and the last one has admitted them since.

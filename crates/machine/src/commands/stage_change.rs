@@ -1,8 +1,8 @@
 //! Opens and passes stages and cells, for both operators and gates. Callers check the preconditions.
 
 use tidegate_model::{
-    Cell, CellState, Evidence, Exposure, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp, limits,
-    pacing, waitlist,
+    Cell, CellState, Evidence, Exposure, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp, pacing,
+    waitlist,
 };
 
 use crate::commands::held;
@@ -21,8 +21,12 @@ pub(crate) enum PassedBy {
 }
 
 /// Opens the stage of this index at `opens_at`, with all its cells closed.
-pub(crate) fn open_stage(release: &mut Release, policy: &Policy, index: usize, opens_at: Timestamp) {
+pub(crate) fn open_stage(edit: &Edit, release: &mut Release, policy: &Policy, index: usize, opens_at: Timestamp) {
     let rollout = &mut release.rollout;
+    let targets = |index: usize| policy.stages.get(index).map(|stage| &stage.selector);
+    if index.checked_sub(1).and_then(targets) != targets(index) {
+        rollout.paces_stages = edit.settings.cluster_version >= SAFE_DEFAULTS;
+    }
     rollout.stage_index = u32::try_from(index).unwrap_or(u32::MAX);
     rollout.stage_state = StageState::Open;
     rollout.stage_opened_at = Some(opens_at);
@@ -40,7 +44,11 @@ pub(crate) fn open_stage(release: &mut Release, policy: &Policy, index: usize, o
 /// Passes the current stage with all its cells, and opens the next one, if there is one.
 pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by: PassedBy) {
     let index = stages::current_index(release);
+    let had_slots = pacing::fills_share(release, policy) || policy.stages.get(index).is_some_and(pacing::is_paced);
     let rollout = &mut release.rollout;
+    if had_slots && by == PassedBy::Operator || roster::is_full(rollout) {
+        rollout.paces_stages = false;
+    }
     if let Some(stage) = policy.stages.get(index).filter(|_| rollout.stage_state != StageState::Passed) {
         let origin = rollout.ramp_origin(release.published_at);
         let exposure = match &stage.exposure {
@@ -60,7 +68,7 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         let is_still_paced = rollout.passed.last().is_some_and(|passed| passed.exposure != Exposure::All);
         let continues = edit.settings.cluster_version >= SAFE_DEFAULTS && is_still_paced && pacing::continues_pace(policy, next);
         let settled_at = rollout.stage_settled_at.filter(|_| continues);
-        open_stage(release, policy, next, edit.now);
+        open_stage(edit, release, policy, next, edit.now);
         // The same devices have baked already.
         if settled_at.is_some() {
             (release.rollout.stage_state, release.rollout.stage_settled_at) = (StageState::Baking, settled_at);
@@ -96,7 +104,7 @@ fn ends_pacing(edit: &Edit, rollout: &Rollout, policy: &Policy, index: usize, by
     match by {
         _ if edit.settings.cluster_version >= SAFE_DEFAULTS && pacing::ceiling(policy, index).is_some() => false,
         // A full roster cannot grow in the next stage, whose gate must still see the rest of the fleet.
-        PassedBy::Gate => !continues(index + 1) || roster::slots(rollout) >= limits::DEVICE_KEYS_MAX,
+        PassedBy::Gate => !continues(index + 1) || roster::is_full(rollout),
         // Otherwise advancing would change nothing.
         PassedBy::Operator => continues(index) || continues(index + 1),
     }

@@ -69,7 +69,7 @@ impl Canonical for Rollout {
             state, salt, salt_origin, activated_at, stage_index, stage_state, stage_opened_at, stage_settled_at,
             stage_paused, passed, paused_at, paused_total, cells, admitted, admitted_max, approvals, gate_failed, revert_to,
             revert_share, open_barrier, was_completed, reason, flag;
-            frozen_since, acknowledged_at, dismissed, evidence, held, late_pacing, open_boards
+            frozen_since, acknowledged_at, dismissed, evidence, held, late_pacing, open_boards, paces_stages
         }
         later(1, frozen_since.as_ref(), out);
         later(2, acknowledged_at.as_ref(), out);
@@ -77,6 +77,7 @@ impl Canonical for Rollout {
         later(4, held.as_ref(), out);
         later(5, late_pacing.as_ref(), out);
         later(6, (!open_boards.is_empty()).then_some(open_boards), out);
+        later(7, paces_stages.then_some(paces_stages), out);
         evidence.encode(out);
     }
 }

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Installed, Mismatch, Targeting, Targets};
-use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp, board, environment};
+use tidegate_model::{
+    Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp, board, environment, pacing, policy_of,
+    stage_of,
+};
 
 use super::{Intent, Names, Notice, Plan};
 
@@ -18,6 +22,8 @@ pub struct Preview {
     pub targets: u64,
     /// The targets that a hold, a closed window or an override keeps from it now.
     pub blocked: u64,
+    /// The most targets that get the release before any has proven it; `None` unless the plan opens a paced stage for them.
+    pub canaries: Option<u64>,
     /// Likely mistakes. They hold only once all devices are counted.
     pub notices: Vec<Notice>,
 }
@@ -32,6 +38,10 @@ pub struct Counter {
     /// The operator's selector, if the planner chose the cohort.
     requested: Option<Selector>,
     counts: Preview,
+    /// The release, if the plan opens a stage for its targets.
+    opened: Option<ReleaseId>,
+    /// The blocked targets that wait only for their window.
+    windowed: u64,
     unseen: BTreeSet<DeviceKey>,
     unfit: Names,
     not_reverted: Names,
@@ -46,7 +56,12 @@ impl Counter {
             Intent::Release(wanted) => wanted.cohort.is_none().then(|| wanted.selector.clone()),
             Intent::Transition(_) => None,
         };
+        let is_opened = plan.command.is_some()
+            && release.rollout.stage_opened_at >= Some(now)
+            && stage_of(after, release).is_some_and(|stage| plan.selector.covers(&stage.selector));
         Some(Self {
+            opened: is_opened.then(|| release.id.clone()),
+            windowed: 0,
             after: after.clone(),
             targets: Targets::of(after, release, now),
             product: release.product.clone(),
@@ -78,6 +93,7 @@ impl Counter {
             self.counts.matching += 1;
             self.counts.targets += u64::from(!matches!(targeting, Targeting::Excluded(_)));
             self.counts.blocked += u64::from(matches!(targeting, Targeting::Blocked(_)));
+            self.windowed += u64::from(targeting == Targeting::Blocked(Reason::HoldWindow));
             if matches!(targeting, Targeting::Excluded(Mismatch::Platform)) {
                 self.unfit.push(key);
             }
@@ -105,6 +121,9 @@ impl Counter {
             is_empty.then(|| Notice::NoMatch(self.product.clone(), self.cohort.clone())),
             Names::from_iter(missed).non_empty().map(Notice::OtherCohorts),
         ];
-        Preview { notices: notices.into_iter().flatten().collect(), ..self.counts.clone() }
+        let awaited = self.counts.targets - self.counts.blocked + self.windowed;
+        let release = self.opened.as_ref().and_then(|id| self.after.releases().get(id));
+        let canaries = release.and_then(|it| pacing::canaries(&it.body, &policy_of(&self.after, &it.body.id), awaited));
+        Preview { canaries, notices: notices.into_iter().flatten().collect(), ..self.counts.clone() }
     }
 }

@@ -68,6 +68,7 @@ pub fn add_preview(response: &mut admin::DeployResponse, preview: &Preview, is_p
         matching: preview.matching,
         targets: preview.targets,
         blocked: preview.blocked,
+        canaries: preview.canaries,
         is_partial: is_partial,
         notices: preview.notices.iter().filter(|_| !is_partial).map(notice).collect(),
     }));

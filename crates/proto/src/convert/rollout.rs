@@ -27,7 +27,7 @@ message! {
         stage_opened_at as stage_opened_at_ms, stage_settled_at as stage_settled_at_ms, stage_paused as stage_paused_ms, passed,
         paused_at as paused_at_ms, paused_total as paused_total_ms, cells, admitted, admitted_max, approvals, gate_failed,
         revert_to, revert_share as revert_share_ppm, open_barrier, was_completed, reason, flag, frozen_since as frozen_since_ms,
-        acknowledged_at as acknowledged_at_ms, dismissed, evidence, held, late_pacing, open_boards,
+        acknowledged_at as acknowledged_at_ms, dismissed, evidence, held, late_pacing, open_boards, paces_stages,
     }
     LatePacing { since as since_ms, listed_at as listed_at_ms, is_replaced, trimmed }
     PassedStage { name, exposure = required() }

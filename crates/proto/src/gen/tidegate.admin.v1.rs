@@ -5939,6 +5939,9 @@ pub struct DeployPreview {
     /// Likely mistakes in the choice of targets. Empty while the counts are partial.
     #[prost(message, repeated, tag = "6")]
     pub notices: ::prost::alloc::vec::Vec<DeployNotice>,
+    /// The most targets that get the release before any has proven it. Absent unless the plan opens a paced stage for them.
+    #[prost(uint64, optional, tag = "7")]
+    pub canaries: ::core::option::Option<u64>,
 }
 /// What happens to the release.
 #[non_exhaustive]

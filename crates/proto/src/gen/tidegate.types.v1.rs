@@ -1247,6 +1247,9 @@ pub struct Rollout {
     /// The boards or models that have proven the release, so that their devices need no slot after the last gate.
     #[prost(string, repeated, tag = "30")]
     pub open_boards: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the stages for its current targets admit devices as others prove the release, also if they have a share.
+    #[prost(bool, tag = "31")]
+    pub paces_stages: bool,
 }
 /// The state of a rollout that goes on pacing after its last gate.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2439,7 +2442,7 @@ pub mod steer {
         /// Boards or models whose devices need no slot after the last gate.
         #[prost(message, tag = "24")]
         OpenBoards(super::StringSet),
-        /// The roster is full, so no device needs a slot any more.
+        /// No device needs a slot any more, usually because the roster is full.
         #[prost(message, tag = "25")]
         EndPacing(super::Unit),
         #[prost(message, tag = "26")]

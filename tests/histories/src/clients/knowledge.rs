@@ -98,7 +98,8 @@ impl Knowledge {
 
     /// The counters equal the views, which are judged one by one.
     fn judge_status(&mut self, cluster: &Cluster, machines: &[Machine]) -> Verdict {
-        let (catalog, Cluster { fleet_state, snapshot, now, .. }) = (cluster.state.catalog(), cluster);
+        let (catalog, fleet_state, snapshot, now) =
+            (cluster.state.catalog(), &cluster.fleet_state, &cluster.snapshot, &cluster.now);
         self.census.advance(catalog, fleet_state, *now, u64::MAX);
         let status = FleetStatus::of(&self.census, snapshot, fleet_state, &catalog.products()[&product()].body, *now);
         let status = status.expect("the census is complete");

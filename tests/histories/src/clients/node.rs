@@ -134,7 +134,7 @@ impl Source {
     }
 
     fn ingest(&self, events: Vec<InstallEvent>, sightings: Vec<Sighting>) {
-        let Cluster { state, fleet_state, now, .. } = &mut *self.cluster();
+        let tidegate_virtual::Cluster { state, fleet_state, now, .. } = &mut **self.cluster();
         record_in_memory(fleet_state, state.catalog(), (events, sightings), *now).expect("the gateway makes valid events");
     }
 

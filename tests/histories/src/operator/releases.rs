@@ -10,7 +10,7 @@ use crate::device::{BOARDS, Version};
 use crate::history::{Build, Env, Feature, MAX_UNAVAILABLE, Ring, Which};
 use crate::journal::Released;
 use crate::oracle::{Property, Verdict};
-use crate::setup::{self, BAKE};
+use crate::setup::{self, BAKE, SHARES};
 use crate::world::World;
 
 /// The arguments of `deploy`.
@@ -72,10 +72,12 @@ impl World<'_> {
         let Deployment { ring, to, version, build, supersede } = deployment;
         self.builds.insert(version, build.quality);
         let to = Vec::from_iter(to.map(|env| format!("env={}", env.name())));
+        let has_default_policy = ring == Ring::Racks || ring == Ring::Stable && self.history.has(Feature::Queries);
         let mut wanted = NewRelease {
             cohort: (ring != Ring::Stable).then(|| cohort_id(ring)),
             selector: parse_selector(&to).expect("a valid selector"),
             bake: Some(BAKE),
+            stages: (self.history.has(Feature::Shares) && !has_default_policy).then(|| SHARES.to_owned()),
             supersede,
             max_unavailable: MaxUnavailable::parse(&MAX_UNAVAILABLE.to_string())
                 .ok()

@@ -5,6 +5,8 @@
 
 #![allow(clippy::unnecessary_wraps, reason = "the rows of the table share one signature")]
 
+use tidegate_model::pacing;
+
 use crate::engine::TestVerdict::{Brake, Hold, Stop, Wait};
 use crate::engine::pace::Pace;
 use crate::engine::{Census, Limit, Observed, Population, Reading};
@@ -96,9 +98,9 @@ fn outruns_hold(it: &Observed<'_>) -> bool {
     let is_lost =
         |group: &&Census| group.missing > 0 && it.tests.strikes.stop(group.missing + group.silent, group.healthy(), FALSE_ALARMS);
     match it.tests.pace {
-        Pace::Stage | Pace::Closable => false,
+        Pace::Stage => false,
         Pace::Widened | Pace::Waitlist => [&it.population.outside, &it.population.inherited].iter().any(is_lost),
-        Pace::Open | Pace::Completed => it.loses_most(),
+        Pace::Open | Pace::Completed => !it.tests.can_close && it.loses_most(),
     }
 }
 
@@ -145,11 +147,13 @@ pub(super) fn proof(it: &Observed<'_>) -> Option<Reading> {
     let Population { admitted, current, .. } = it.population;
     let open = admitted.pending() + admitted.stalled;
     let needed = it.tests.failures.healthy_to_pass(admitted.failed).min(admitted.proven + open).max(1);
-    let is_enough = it.is_sampled() && admitted.proven >= needed && current.pending() <= current.proven;
+    let is_enough = it.is_sampled() && admitted.proven >= needed && (it.outlook.has_baked || current.pending() <= current.proven);
     Some(Reading::of(admitted.proven, admitted.total(), Limit::Needs(needed)).when(Wait, !is_enough))
 }
 
-pub(super) fn proof_in(_: &Observed<'_>, slice: &Census) -> Reading {
-    let needed = (slice.proven + slice.pending()).div_ceil(2);
+/// A slice needs half of its devices, or only its canaries once the stage has baked.
+pub(super) fn proof_in(it: &Observed<'_>, slice: &Census) -> Reading {
+    let half = (slice.proven + slice.pending()).div_ceil(2);
+    let needed = if it.outlook.has_baked { half.min(pacing::CANARIES.into()) } else { half };
     Reading::of(slice.proven, slice.total(), Limit::Needs(needed)).when(Wait, slice.proven < needed)
 }

@@ -24,7 +24,9 @@ impl Reached {
         let has_ended = rollout.was_completed || roster::was_dropped(rollout);
         let is_limited = view.has_stages() && release.urgency == Urgency::Normal && (open_since.is_some() || !has_ended);
         let passed = view.policy.stages.iter().zip(&rollout.passed).map(|(stage, passed)| (stage, &passed.exposure));
-        let reached = passed.chain(view.stage().map(|stage| (stage, &stage.exposure)));
+        // Some devices of a share need no slot.
+        let current = if view.fills_share() { view.policy.stages.get(rollout.stage_index as usize) } else { view.stage() };
+        let reached = passed.chain(current.map(|stage| (stage, &stage.exposure)));
         let stages = reached.map(|(stage, exposure)| (stage.selector.clone(), exposure.clone()));
         is_limited.then(|| Self { stages: stages.collect(), open_since })
     }

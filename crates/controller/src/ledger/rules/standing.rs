@@ -160,7 +160,7 @@ impl Rules {
 
     pub(super) fn details_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Details {
         let (slices, traits) = (self.slices_of(row, labels), self.traits_of(row, labels));
-        Details { slices, traits, is_present: self.is_present(row), claim: row.claim }
+        Details { slices, traits, is_present: self.is_present(row), is_in_share: self.is_in_share(&row.known), claim: row.claim }
     }
 
     /// The device's state, if its slot may be reassigned or has been.

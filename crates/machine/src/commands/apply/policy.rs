@@ -70,7 +70,7 @@ fn reschedule(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Poli
         Trigger::At(at) => edit.now.max(at),
         Trigger::Now | Trigger::After(_) => edit.now,
     };
-    stage_change::open_stage(&mut moved, wanted, 0, opens_at);
+    stage_change::open_stage(edit, &mut moved, wanted, 0, opens_at);
     if moved != *release {
         edit.put(moved, BumpRevision::No);
     }
@@ -97,7 +97,7 @@ fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &
         if edit.settings.cluster_version >= EXPOSURE_RULES {
             waitlist::carry(&mut moved, before, wanted);
         }
-        stage_change::open_stage(&mut moved, wanted, index.saturating_add(1), edit.now);
+        stage_change::open_stage(edit, &mut moved, wanted, index.saturating_add(1), edit.now);
         bump = BumpRevision::Yes;
     }
     roster::fit(&mut moved, wanted);

@@ -2,7 +2,7 @@
 
 use tidegate_model::withdrawal::ROLLBACK_FAILED;
 use tidegate_model::{
-    CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, Span, Stage, StageState, continuous,
+    CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, Span, Stage, StageState, continuous, pacing,
 };
 
 use super::StepContext;
@@ -83,7 +83,7 @@ pub(super) fn pass(edit: &mut Edit, context: &StepContext, domain: Option<&str>,
     // A gate without a bake may pass without settling first.
     let bake_ends_at = rollout.bake_ends_at(domain, gate.bake);
     let is_baked = bake_ends_at.map_or(gate.bake == Span::ZERO, |at| at <= edit.now);
-    if !is_baked {
+    if !is_baked && !pacing::can_skip_bake(context.body(), context.policy()) {
         return Err(context.illegal("its bake is not over"));
     }
     if rollout.approvals.len() < usize::try_from(gate.approvals).unwrap_or(usize::MAX) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, board, late_pacing, limits, pacing};
+use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, board, limits, pacing};
 
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
@@ -21,8 +21,7 @@ pub(super) fn admit(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<D
         context.require_open_stage(edit)?;
     }
     let stage = stages::current_stage(context.body(), context.policy());
-    let is_late = context.rollout().late_pacing.is_some();
-    let stage = stage.filter(|stage| stage.exposure.needs_roster() || stage.tops_up_share() || is_late);
+    let stage = stage.filter(|stage| stage.exposure.needs_roster() || stage.tops_up_share() || has_built_in_pace(context));
     let Some(Stage { exposure, .. }) = stage else {
         return Err(context.illegal("its current stage has no roster"));
     };
@@ -55,7 +54,8 @@ pub(super) fn dismiss(edit: &mut Edit, context: &StepContext, devices: &BTreeSet
     if !is_waitlist {
         context.require_open_stage(edit)?;
     }
-    if !is_waitlist && !stages::current_stage(context.body(), context.policy()).is_some_and(Stage::reassigns_slots) {
+    let stage = stages::current_stage(context.body(), context.policy());
+    if !is_waitlist && !has_built_in_pace(context) && !stage.is_some_and(Stage::reassigns_slots) {
         return Err(context.illegal("its current stage does not reassign slots"));
     }
     let mut release = context.body().clone();
@@ -85,7 +85,7 @@ pub(super) fn open_boards(edit: &mut Edit, context: &StepContext, boards: &BTree
     if !context.has_open_waitlist(edit) {
         context.require_open_stage(edit)?;
     }
-    if edit.settings.cluster_version < SAFE_DEFAULTS || !late_pacing::is_part_of(context.policy()) {
+    if edit.settings.cluster_version < SAFE_DEFAULTS || !pacing::outlasts_last_gate(context.policy()) {
         return Err(context.illegal("its policy paces no device after its last gate"));
     }
     let mut release = context.body().clone();
@@ -113,15 +113,20 @@ pub(super) fn trim(edit: &mut Edit, context: &StepContext, keep: &BTreeSet<Devic
     Ok(())
 }
 
-/// Offers the release to all devices after its last gate. Does not change the revision.
+/// Offers the release to the whole share of the open stage, which then bakes again, or to all devices after the last gate. Does not
+/// change the revision.
 pub(super) fn end_pacing(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
-    let is_full = roster::slots(context.rollout()) >= limits::DEVICE_KEYS_MAX;
-    if !(is_full && context.has_open_waitlist(edit) && context.rollout().late_pacing.is_some()) {
-        return Err(context.illegal("it has no full roster after its last gate"));
-    }
     let mut release = context.body().clone();
-    crate::commands::waitlist::end(&mut release.rollout, context.policy());
-    crate::commands::late_pacing::end(&mut release.rollout);
+    let rollout = &mut release.rollout;
+    if pacing::fills_share(context.body(), context.policy()) {
+        rollout.paces_stages = false;
+        crate::commands::stage_change::restart_bake(rollout);
+    } else if roster::is_full(rollout) && context.has_open_waitlist(edit) && rollout.late_pacing.is_some() {
+        crate::commands::waitlist::end(rollout, context.policy());
+        crate::commands::late_pacing::end(rollout);
+    } else {
+        return Err(context.illegal("it fills no share, and has no full roster after its last gate"));
+    }
     edit.put(release, BumpRevision::No);
     Ok(())
 }
@@ -137,12 +142,17 @@ pub(super) fn end_waitlist(edit: &mut Edit, context: &StepContext) -> Result<(),
     Ok(())
 }
 
+/// Whether devices need slots although the exposure of the current stage may have none.
+fn has_built_in_pace(context: &StepContext) -> bool {
+    context.rollout().late_pacing.is_some() || pacing::fills_share(context.body(), context.policy())
+}
+
 /// If the cohort has registered devices, an explicit roster takes only those. No roster takes a device of another cohort.
 fn refuse_unregistered(edit: &Edit, context: &StepContext, devices: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
     let (product, cohort) = (&context.body().product, &context.body().cohort);
     let takes_all = edit.settings.cluster_version >= EXPOSURE_RULES
         && stages::current_stage(context.body(), context.policy()).is_some_and(pacing::samples_all_targets)
-        || context.rollout().late_pacing.is_some();
+        || has_built_in_pace(context);
     let has_registered = !takes_all && edit.index().devices(&ObjectRef::Cohort(product.clone(), cohort.clone())) > 0;
     // A record names a group such as `beta`, and the device's board selects the cohort below it.
     let parent = board::without_board(edit.before(), product, cohort);

@@ -1,6 +1,6 @@
 //! Manually passes the current stage, or one of its cells. It skips the gate; nothing else does.
 
-use tidegate_model::{CellState, Policy, RolloutState, late_pacing, waitlist};
+use tidegate_model::{CellState, Policy, RolloutState, StageState, late_pacing, waitlist};
 
 use super::TransitionRequest;
 use crate::commands::stage_change::{self, PassedBy};
@@ -10,11 +10,22 @@ use crate::lifecycle::{Action, Step};
 use crate::rejection::Cause;
 use crate::stages::{self, SubStatus};
 
-/// Passes the stage or one listed cell, or ends the pacing after the last gate.
+/// Passes the stage or one listed cell. After the last gate, it accepts the loss of the devices that hold the release, or else ends the
+/// pacing.
 pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Option<&str>) -> Result<(), Cause> {
     let policy = edit.policy_of(request.body());
     if let Some(domain) = domain {
         check_listed(request, &policy.body, domain)?;
+    }
+    let rollout = &request.body().rollout;
+    if rollout.is_closed() && (rollout.was_completed || rollout.stage_state == StageState::Passed) {
+        if !request.has_reason() {
+            return Err(request.illegal(Action::Advance, "its devices have stopped checking: give a reason to accept that"));
+        }
+        let mut release = request.moved(Step::Stays);
+        (release.rollout.held, release.rollout.acknowledged_at) = (None, Some(edit.now));
+        edit.put(release, BumpRevision::Yes);
+        return Ok(());
     }
     let is_paced = waitlist::of(request.body(), &policy.body).is_some() || late_pacing::is_in_force(&request.body().rollout);
     if request.body().rollout.state != RolloutState::Paused && is_paced {

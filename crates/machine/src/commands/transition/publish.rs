@@ -150,7 +150,7 @@ fn open_first_stage(edit: &Edit, release: &mut Release, policy: &Policy) {
         Trigger::Now | Trigger::After(_) => now,
     };
     release.rollout.activated_at = Some(now);
-    stage_change::open_stage(release, policy, 0, opens_at);
+    stage_change::open_stage(edit, release, policy, 0, opens_at);
 }
 
 /// An exclusion only constrains stages with domains on its key.

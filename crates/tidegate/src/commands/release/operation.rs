@@ -92,7 +92,8 @@ impl Planned {
 
     /// Prints how many devices the plan is for.
     pub fn print_preview(&self) {
-        let Some(DeployPreview { known, matching, targets, blocked, is_partial, notices, .. }) = &self.plan.preview else {
+        let Some(DeployPreview { known, matching, targets, blocked, canaries, is_partial, notices, .. }) = &self.plan.preview
+        else {
             return note("warning: the node cannot count the matching devices");
         };
         let details = [
@@ -100,6 +101,8 @@ impl Planned {
             (*blocked, "must wait for a hold, window, override or revert"),
         ];
         let details = details.into_iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("; {count} {state}"));
+        let first = canaries.filter(|count| *count > 0).map(|count| format!("; at most {count} get it until one has proven it"));
+        let details = details.chain(first);
         let suffix = if *is_partial { " counted so far" } else { "" };
         note(format!("matches {matching} of {}{suffix}{}", plural(*known, "known device"), String::from_iter(details)));
         notices.iter().for_each(print_notice);

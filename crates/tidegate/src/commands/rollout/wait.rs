@@ -49,9 +49,10 @@ pub struct Reached {
 }
 
 impl Reached {
-    /// What to do if its remaining targets get no update slot, or their waitlist is held.
+    /// What to do if its remaining targets get no update slot, or a hold keeps the release from them.
     pub fn slots_advice(&self) -> Option<String> {
-        let held = self.summary.held.as_ref().filter(|_| tidegate_model::waitlist::of(&self.release, &self.policy).is_some());
+        let has_waitlist = tidegate_model::waitlist::of(&self.release, &self.policy).is_some();
+        let held = self.summary.held.as_ref().filter(|_| has_waitlist || self.release.rollout.is_closed());
         let lacks_slots = Cause::parse(&self.summary.cause) == Some(Cause::NoUpdateSlot);
         held.map(render::held_line).or_else(|| lacks_slots.then(|| render::advice(&self.summary)))
     }

@@ -190,7 +190,7 @@ impl<'a> Round<'a> {
     fn roster_step(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
         let is_paced = view.is_watched() || late_pacing::is_in_force(view.rollout());
         let must_close = || self.reports.slots(view).is_some_and(|slots| slots.observed.closes_stage());
-        if !is_paced || view.is_past_stages() && (view.rollout().is_closed() || must_close()) {
+        if !is_paced || view.rollout().is_past_stages() && (view.rollout().is_closed() || must_close()) {
             return None;
         }
         let step = self.reports.roster_step(view, &counted.stage);
@@ -276,8 +276,11 @@ impl<'a> Round<'a> {
         let closes = held.as_ref().is_some_and(held::Diagnosis::closes_stage);
         let is_recorded =
             held.as_ref().map(held::Diagnosis::cause) == recorded && (is_frozen || closes == view.rollout().is_closed());
-        let can_be_held =
-            if view.is_past_stages() { !is_frozen && view.rollout().frozen_since.is_none() } else { view.is_stage_open() };
+        let can_be_held = if view.rollout().is_past_stages() {
+            !is_frozen && view.rollout().frozen_since.is_none()
+        } else {
+            view.is_stage_open()
+        };
         (can_be_held && !is_recorded)
             .then(|| StepAction::SetHeld(held.map(|held| held.with_advice(self.catalog, view.release()))))
     }

@@ -159,7 +159,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
 
 /// Once a rollout is over, only the tests that go on are shown.
 fn findings(view: &RolloutView<'_>, counted: &StageCounts) -> Vec<(Option<String>, Finding)> {
-    let is_over = view.is_past_stages();
+    let is_over = view.rollout().is_past_stages();
     let applies =
         |it: &&Finding| view.rollout().state != RolloutState::RolledBack && (!is_over || table::outlasts_stage(it.test));
     let is_open = |domain: &String| view.rollout().cells.get(domain).is_some_and(|cell| cell.holds_token());

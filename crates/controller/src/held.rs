@@ -61,7 +61,7 @@ pub(crate) fn held(
     is_frozen: bool,
 ) -> Option<Diagnosis> {
     let now = reports.now;
-    if view.is_past_stages() && !is_frozen {
+    if view.rollout().is_past_stages() && !is_frozen {
         return closing(reports, view, &counted.stage).or_else(|| held_waitlist(reports, view, &counted.stage));
     }
     if !view.is_running(now) {
@@ -118,7 +118,7 @@ fn closing(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCou
     let is_offered = matches!(view.rollout().state, RolloutState::Active | RolloutState::Completed);
     reports.slots(view).filter(|slots| is_offered && slots.observed.closes_stage())?;
     let Diagnosis { mut held, suspicion } = describe(view, None, counts, reports.ledgers.get(view.release())?.summary());
-    if view.is_past_stages() {
+    if view.rollout().is_past_stages() {
         held.message += &format!(". If they are retired, run `tidegate rollout advance {} --reason TEXT`", view.release().id);
     }
     Some(Diagnosis { held: Held { cause: HeldCause::NoReports, signal: Signal::Contact, ..held }, suspicion })

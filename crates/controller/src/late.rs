@@ -53,7 +53,7 @@ pub(crate) fn failing_stage(view: &RolloutView<'_>, earlier: &BTreeMap<u32, Tall
 
 /// The failure step that is due although no open stage has failed.
 pub(crate) fn failure(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
-    let is_over = view.is_past_stages();
+    let is_over = view.rollout().is_past_stages();
     let stops = counted.stage.stops().filter(|it| it.test == GateTest::PassedStages || is_over && table::outlasts_stage(it.test));
     let reason = |test| match test {
         // This reason starts no automatic rollback.

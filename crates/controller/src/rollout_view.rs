@@ -105,12 +105,7 @@ impl<'a> RolloutView<'a> {
     /// Whether a hold can keep the release from all devices without a slot.
     pub(crate) fn can_close(&self) -> bool {
         let is_judged = self.stage().and_then(Stage::automatic_gate).is_some() && self.has_stages();
-        (is_judged || self.is_past_stages()) && self.release().urgency == Urgency::Normal
-    }
-
-    /// Whether its last stage has passed, or it has completed without that.
-    pub(crate) fn is_past_stages(&self) -> bool {
-        self.rollout().stage_state == StageState::Passed || self.rollout().was_completed
+        (is_judged || self.rollout().is_past_stages()) && self.release().urgency == Urgency::Normal
     }
 
     /// Whether any of its stages has a gate.

@@ -18,8 +18,8 @@ use std::sync::{Arc, OnceLock};
 use tidegate_fleet::FleetState;
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
-    Catalog, Command, DeviceKey, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage,
-    StageState, Timestamp, policy_of, withdrawal,
+    Catalog, Command, DeviceKey, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, Timestamp,
+    policy_of, withdrawal,
 };
 
 pub use self::action::Action;
@@ -141,7 +141,7 @@ impl Statuses {
     #[must_use]
     pub fn of<'a>(&'a self, release: &'a Release, counters: Option<&Counters>) -> Status<'a> {
         let is_active = release.rollout.state == RolloutState::Active;
-        let has_passed = release.rollout.stage_state == StageState::Passed || release.rollout.was_completed;
+        let has_passed = release.rollout.is_past_stages();
         let name = ObjectRef::Release(release.id.clone());
         let (open, stale): (Vec<_>, Vec<_>) = (self.trust.open_proposals(self.now).filter(|it| it.objects.contains(&name)))
             .partition(|it| it.command.as_ref().is_none_or(|command| rollback::refusal_of(&self.catalog, command).is_none()));

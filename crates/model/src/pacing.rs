@@ -56,8 +56,7 @@ fn admits_all(stage: &Stage) -> bool {
 pub fn fills_share(release: &Release, policy: &Policy) -> bool {
     let rollout = &release.rollout;
     rollout.paces_stages
-        && rollout.stage_state != StageState::Passed
-        && !rollout.was_completed
+        && !rollout.is_past_stages()
         && release.urgency != Urgency::Critical
         && policy.stages.get(rollout.stage_index as usize).is_some_and(|stage| has_paced_share(policy, stage))
 }

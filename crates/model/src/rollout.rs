@@ -267,6 +267,12 @@ impl Rollout {
             && self.held.as_ref().is_some_and(|held| held.signal == crate::held::Signal::Contact)
     }
 
+    /// Whether its last stage has passed, or it has completed without that.
+    #[must_use]
+    pub fn is_past_stages(&self) -> bool {
+        self.stage_state == StageState::Passed || self.was_completed
+    }
+
     /// True while the trigger of an active rollout has not fired at `now`.
     #[must_use]
     pub fn waits_for_trigger(&self, now: Timestamp) -> bool {

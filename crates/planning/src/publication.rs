@@ -229,10 +229,12 @@ fn of_recalled(catalog: &Catalog, release: &Release) -> Option<Warning> {
 
 fn of_transition(before: &Catalog, id: &ReleaseId, verb: &Verb) -> Vec<Option<Subject>> {
     let (hold, left) = (|| overridden_hold(before, id).map(Subject::Warned), || stages_to_judge(before, id).unwrap_or(0));
+    let rollout = || before.releases().get(id).map(|stored| &stored.body.rollout);
     match verb {
         Verb::Publish { .. } => vec![Some(Subject::Published(id.clone()))],
         Verb::Withdraw { revert_to: Some(_), .. } => vec![Some(Subject::Reverted(id.clone()))],
-        Verb::Advance { domain: None } if before.releases().get(id).is_some_and(|it| it.body.rollout.late_pacing.is_some()) => {
+        Verb::Advance { .. } if rollout().is_some_and(|it| it.is_closed() && it.is_past_stages()) => vec![hold()],
+        Verb::Advance { domain: None } if rollout().is_some_and(|it| it.late_pacing.is_some()) => {
             vec![Some(Subject::Warned(Warning::PacingEnded(id.clone()))), hold()]
         }
         Verb::Advance { domain: None } => {

@@ -1,8 +1,9 @@
 //! What policies let through, played with seeds.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use tidegate_machine::built_in;
 use tidegate_manifest::Source;
-use tidegate_model::{HeldCause, Policy, Ppm, Spec};
+use tidegate_model::{HeldCause, Policy, Ppm, ReleaseId, Span, Spec};
 use tidegate_simulator::slow_targets::Release;
 use tidegate_simulator::targets::Scenario;
 use tidegate_simulator::{Ending, Kind, RARE_MODEL, Report, Symptom, drawing, play, play_seeds};
@@ -40,10 +41,39 @@ fn a_release_that_breaks_every_device_harms_at_most_ten() {
 #[test]
 fn a_release_that_cuts_devices_off_after_their_success_harms_at_most_ten() {
     let mut run = Scenario::Share(100, Symptom::Brick).run(&policy(CANARY), 3_000_000, 1);
-    run.fleet.fault.after = Some(tidegate_model::Span::from_secs(1));
+    run.fleet.fault.after = Some(Span::from_secs(1));
     let report = play(&run).unwrap();
     assert!(matches!(&report.ending, Ending::Waits(reason) if reason.contains("is held")), "{report:?}");
     assert!((1..=10).contains(&report.last().harmed));
+}
+
+/// Servers that check every minute, install in a minute, and stay online.
+#[test]
+fn healthy_servers_finish_in_three_generations_and_only_a_small_fleet_bakes_after_them() {
+    let (policy, minute) = (built_in::gated(built_in::DEFAULT_BAKE).of(ReleaseId::new("r1").unwrap()), Span::from_secs(60));
+    // The large fleet bakes too if one of its twenty models has no proven device yet.
+    for (devices, often_within, always_within) in [(12, 55, 55), (300, 60, 73)] {
+        let mut run = Scenario::Good.run(&policy, devices, 7_000);
+        (run.fleet.check_interval, run.fleet.install_in) = (minute, (minute, minute));
+        let conditions = &mut run.fleet.conditions;
+        (conditions.absent, conditions.switched_off, conditions.lost) = (Ppm::NOBODY, Ppm::NOBODY, Ppm::NOBODY);
+        (conditions.transient_failures, conditions.permanent_failures) = (Ppm::NOBODY, Ppm::NOBODY);
+        let reports = play_seeds(&run, 21).unwrap();
+        let mut minutes = Vec::from_iter(reports.iter().map(|report| report.last().after.as_millis() / 60_000));
+        minutes.sort_unstable();
+        println!("{devices} servers, seeds from {}: {minutes:?} minutes", run.seed);
+        assert!(reports.iter().all(Report::is_unattended) && minutes[7] <= often_within && minutes[20] <= always_within);
+    }
+}
+
+#[test]
+fn a_release_that_breaks_every_device_harms_at_most_ten_under_percentage_stages() {
+    const SHARES: &str = "{name: some, exposure: {percent: 10}, gate: GATE}, {name: all, gate: GATE}";
+    for symptom in [Symptom::Failure, Symptom::Brick] {
+        let report = run(SHARES, Scenario::Share(100, symptom), 3_000_000);
+        assert!(report.ending == stopped() && (1..=10).contains(&report.last().harmed), "{symptom:?}: {report:?}");
+    }
+    assert!(run(SHARES, Scenario::Good, 3_000).is_unattended());
 }
 
 #[test]
@@ -111,7 +141,7 @@ fn sampled_stages_add_up_to_their_shares() {
 fn ramps_domains_and_approvals_run_to_the_end() {
     let ramp = run("{name: ramp, exposure: {ramp: {apple: true}}, gate: GATE}", Scenario::Good, 300);
     assert_eq!((&ramp.ending, ramp.last().reached), (&Ending::Everybody, 300));
-    let on_day_five = ramp.points.iter().rfind(|point| point.after < tidegate_model::Span::from_days(5)).unwrap();
+    let on_day_five = ramp.points.iter().rfind(|point| point.after < Span::from_days(5)).unwrap();
     assert!((35..90).contains(&on_day_five.reached), "a fifth is admitted: {on_day_five:?}");
 
     let stages = "{name: sites, domains: {key: site, values: [a, b]}}, {name: all, gate: {approvals: 1}}";

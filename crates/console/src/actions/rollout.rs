@@ -34,6 +34,10 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
             (Verb::Resume { acknowledge: true }, "Acknowledge and resume", effect.to_owned(), switch("acknowledge", true))
         }
         "resume" => simple(Verb::Resume { acknowledge: false }, "Resume", "The rollout continues where it was paused."),
+        "advance" if release.rollout.is_closed() && release.rollout.is_past_stages() => {
+            let effect = "The missing devices count as retired, and the release is offered again.";
+            simple(Verb::Advance { domain: None }, "Accept lost devices", effect)
+        }
         "advance" => {
             let domain = dialog.form.hidden("domain").first().map(|domain| (*domain).to_owned());
             let what = domain.as_ref().map_or_else(|| "The current stage".to_owned(), |domain| format!("Domain {domain}"));

@@ -126,7 +126,7 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
         offers.into_iter().filter(|offer| offer.2).filter_map(|(action, label, _)| summary::button(cx, release, action, label));
     // The lifecycle has no such step for a completed rollout.
     let is_paced = waitlist::of(release, policy).is_some() || tidegate_model::late_pacing::is_in_force(&release.rollout);
-    let is_closed = rollout.is_closed() && rollout.was_completed;
+    let is_closed = rollout.is_closed() && rollout.is_past_stages();
     let label = if is_closed { "Accept lost devices" } else { "End pacing" };
     let end_pacing = (cx.may_write() && (is_paced || is_closed) && status.is_offered())
         .then(|| Button::action(label, "advance", release.id.as_str()));

@@ -5,8 +5,6 @@
 
 #![allow(clippy::unnecessary_wraps, reason = "the rows of the table share one signature")]
 
-use tidegate_model::pacing;
-
 use crate::engine::TestVerdict::{Brake, Hold, Stop, Wait};
 use crate::engine::pace::Pace;
 use crate::engine::{Census, Limit, Observed, Population, Reading};
@@ -151,9 +149,9 @@ pub(super) fn proof(it: &Observed<'_>) -> Option<Reading> {
     Some(Reading::of(admitted.proven, admitted.total(), Limit::Needs(needed)).when(Wait, !is_enough))
 }
 
-/// A slice needs half of its devices, or only its canaries once the stage has baked.
+/// A slice needs half of its devices, or only one once the stage has baked: all others have installed the release by then.
 pub(super) fn proof_in(it: &Observed<'_>, slice: &Census) -> Reading {
     let half = (slice.proven + slice.pending()).div_ceil(2);
-    let needed = if it.outlook.has_baked { half.min(pacing::CANARIES.into()) } else { half };
+    let needed = if it.outlook.has_baked { half.min(1) } else { half };
     Reading::of(slice.proven, slice.total(), Limit::Needs(needed)).when(Wait, slice.proven < needed)
 }

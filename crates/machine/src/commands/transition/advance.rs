@@ -1,6 +1,6 @@
 //! Manually passes the current stage, or one of its cells. It skips the gate; nothing else does.
 
-use tidegate_model::{CellState, Policy, RolloutState, StageState, late_pacing, waitlist};
+use tidegate_model::{CellState, Policy, RolloutState, late_pacing, waitlist};
 
 use super::TransitionRequest;
 use crate::commands::stage_change::{self, PassedBy};
@@ -18,7 +18,7 @@ pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Opti
         check_listed(request, &policy.body, domain)?;
     }
     let rollout = &request.body().rollout;
-    if rollout.is_closed() && (rollout.was_completed || rollout.stage_state == StageState::Passed) {
+    if rollout.is_closed() && rollout.is_past_stages() {
         if !request.has_reason() {
             return Err(request.illegal(Action::Advance, "its devices have stopped checking: give a reason to accept that"));
         }

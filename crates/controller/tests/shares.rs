@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_controller::Controller;
 use tidegate_controller::limits::ROSTER_KEYS_MAX;
+use tidegate_controller::status::Statuses;
 use tidegate_eligibility::{Premises, Query, Request, Snapshot, decide_under};
 use tidegate_fleet::EventKind::{Rebooting, Succeeded};
 use tidegate_model::{Basis, Command, ControllerStep, Exposure, Policy, RolloutState, Spec, Stage, StepAction, pacing};
@@ -57,6 +58,14 @@ fn a_share_without_any_device_gets_one() {
     let mut runner = with_fleet(shares(1), 20);
     assert_eq!(play(&mut runner, 0..20, 12, |_| &[Succeeded]).len(), 20);
     assert_eq!(runner.release("r1").rollout.state, RolloutState::Completed);
+}
+
+#[test]
+fn the_status_says_that_proof_can_end_the_bake_of_a_paced_share() {
+    let mut runner = with_fleet(shares(50), 1);
+    assert_eq!(take(&mut runner, 0..1, &[Succeeded]).len(), 1);
+    let message = Statuses::new(&runner.state, runner.now).of(runner.release("r1"), None).message(&|_| "later".to_owned());
+    assert!(message.ends_with("opens later, or sooner if enough devices prove the release."), "{message}");
 }
 
 #[test]

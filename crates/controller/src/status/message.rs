@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tidegate_machine::{ReasonCode, rollback};
-use tidegate_model::{CellState, Ppm, Release, RolloutState, Stage, StageState, Timestamp, continuous, withdrawal};
+use tidegate_model::{CellState, Ppm, Release, RolloutState, Stage, StageState, Timestamp, continuous, pacing, withdrawal};
 
 use super::{Cause, Condition, Status};
 
@@ -117,6 +117,9 @@ impl Status<'_> {
             Cause::AwaitingCompletion => self.finished(),
             Cause::Inconclusive => format!("Waiting in {place} because too few devices have reported; {next} when enough have."),
             Cause::WaitingDomain => format!("Waiting in {place} for another rollout to leave a fault domain; then {next}."),
+            Cause::Baking if pacing::can_skip_bake(release, &self.policy) => {
+                format!("Baking in {place}; {next} {}, or sooner if enough devices prove the release.", at("after the bake"))
+            }
             Cause::Baking => format!("Baking in {place}; {next} {} at the earliest, unless devices fail.", at("after the bake")),
             Cause::Ramping => format!("Rolling out in {place}; more devices are admitted {}.", at("soon")),
             Cause::AwaitingOutcomes => {

@@ -185,7 +185,7 @@ async fn one(client: &Client, printer: &Printer, arguments: &Rollback) -> Outcom
         printer.result(&plan, Some(progress));
     }
     match (ending, awaited) {
-        (Ok(()), _) => last.as_ref().map_or(Ok(()), Progress::outcome).inspect(|()| {
+        (Ok(()), _) => last.as_ref().map_or(Ok(()), |progress| progress.outcome(&plan.release)).inspect(|()| {
             if bake.is_none() && last.as_ref().is_some_and(|progress| !progress.0.devices.is_empty()) {
                 printer.once("the cluster keeps watching them; to wait for that too, repeat the command with --bake DURATION");
             }
@@ -282,7 +282,7 @@ async fn follow(
                 *named = progress.to_string();
                 note(format!("waiting up to {} for these devices to retry", Span::from_secs(within.as_secs().max(1))));
             }
-            if progress.outcome().is_ok() && bake > Span::ZERO {
+            if progress.is_on_track() && bake > Span::ZERO {
                 let since = baking_since.get_or_insert_with(|| {
                     printer.once(&format!("watching them for {bake}"));
                     Instant::now()
@@ -295,5 +295,27 @@ async fn follow(
             }
         }
         tokio::time::sleep(POLL_INTERVAL.max(POLL_INTERVAL_PER_BOARD * printer.boards.min(FOLLOWED_MAX) as u32)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidegate_client::admin::v1::{RollbackDevices, RollbackProgress};
+
+    use super::*;
+
+    #[test]
+    fn boards_with_equally_many_stuck_devices_are_all_reported() {
+        let (mut silent, mut progress) = (RollbackDevices::default(), Progress(RollbackProgress::default()));
+        (silent.state, silent.count) = ("SILENT".to_owned(), 10);
+        progress.0.devices.push(silent);
+        let mut outcome = Ok(());
+        for release in ["fw-a-2.0.0", "fw-b-2.0.0"] {
+            assert!(keep_refusal(&mut outcome, progress.outcome(release)).is_ok());
+        }
+        assert_eq!(
+            outcome.unwrap_err().to_string(),
+            "10 devices did not go back from fw-a-2.0.0, or failed there\n10 devices did not go back from fw-b-2.0.0, or failed there"
+        );
     }
 }

@@ -68,8 +68,8 @@ impl Progress {
         self.stuck() + self.delayed() == 0
     }
 
-    /// The result of a finished rollback.
-    pub fn outcome(&self) -> Outcome {
+    /// The result of the finished rollback of `release`.
+    pub fn outcome(&self, release: &str) -> Outcome {
         match (self.stuck(), self.delayed()) {
             (0, 0) => Ok(()),
             (0, delayed) if self.count(|state| state == Some(Return::Unfinished)) > 0 => Err(Failure::TimedOut(format!(
@@ -84,7 +84,10 @@ impl Progress {
                 "the rollback continues for {}; each is offered the old version when it checks. Remove retired ones with `tidegate device forget`",
                 plural(offline as usize, "offline device")
             ))),
-            (stuck, _) => Err(Failure::Refused(format!("{} did not go back, or failed there", plural(stuck as usize, "device")))),
+            (stuck, _) => Err(Failure::Refused(format!(
+                "{} did not go back from {release}, or failed there",
+                plural(stuck as usize, "device")
+            ))),
         }
     }
 

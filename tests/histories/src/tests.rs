@@ -188,7 +188,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (27, Fault::SlotsNeverExpire, Property::Progress),
         (408, Fault::NoWaitlist, Property::Pacing),
         (217, Fault::PacingEndsAtCompletion, Property::Pacing),
-        (282, Fault::GateEndsAtCompletion, Property::LateFailures),
+        (869, Fault::GateEndsAtCompletion, Property::LateFailures),
         (12, Fault::StatusIgnoresDisable, Property::Agreement),
         (1, Fault::PreviewOmitsUnregistered, Property::Agreement),
         (13, Fault::NoPolicyMeansEverybody, Property::Staging),

@@ -9,7 +9,7 @@ use tidegate_fleet::attempt::Attempt;
 use tidegate_fleet::index::{Term, min_key};
 use tidegate_fleet::known::Loaded;
 use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
-use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Release, ReleaseId, Span, StepAction, Timestamp};
+use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Release, ReleaseId, Span, StepAction, Timestamp, continuous};
 
 use crate::contact::{installing_since, silence_limit};
 use crate::grace::Outage;
@@ -122,13 +122,11 @@ fn fell_back_at(fleet_state: &FleetState, target: &ReleaseId, device: &DeviceKey
 pub(crate) fn has_devices_left(catalog: &Catalog, fleet_state: &FleetState, bad: &Release, now: Timestamp) -> bool {
     let window = || catalog.products().get(&bad.product).map(|product| product.body.active_window).unwrap_or_default();
     let Some(rollback) = InProgress::of(fleet_state, bad).filter(|it| now <= it.since.plus(window())) else { return false };
-    // The attempt of a device that has moved on to a fix stays open.
-    let is_installing = || bad.next.is_none() && rollback.may_be_installing(withdrawal::patience(catalog, bad));
     let had_it = |device: &DeviceKey| bad.next.is_none() || fleet_state.attempt(&bad.id, device).is_some();
     let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|it| rollback.is_stuck(it) && had_it(it));
     let was_involved = |device: &DeviceKey| fleet_state.attempt(&bad.id, device).is_some();
     rollback.running() > 0
-        || is_installing()
+        || rollback.may_be_installing(catalog)
         || has_failed()
         || rollback.unhealthy().any(|device| was_involved(&device))
         || runs_origin(catalog, fleet_state, bad)
@@ -182,15 +180,17 @@ impl<'a> InProgress<'a> {
         versions.filter(|(runs, _)| *runs == Some(&self.bad.id)).map(|(_, devices)| devices).sum()
     }
 
-    /// Whether a device is still installing the bad release, or too many have attempted it to rule that out.
-    fn may_be_installing(&self, patience: Span) -> bool {
+    /// Whether a device is still installing the bad release, or too many have attempted it to rule that out. Once there is a fix, only
+    /// the devices that are read count, because the attempt of one that has moved on to the fix stays open.
+    fn may_be_installing(&self, catalog: &Catalog) -> bool {
         let Self { fleet_state, bad, .. } = *self;
-        let total = fleet_state.total_outcomes(&bad.id);
+        let (total, patience) = (fleet_state.total_outcomes(&bad.id), withdrawal::patience(catalog, bad));
         let is_installing = |(key, attempt): (DeviceKey, Arc<Attempt>)| {
             installing_since(&attempt, || Some(fleet_state.device(&bad.product, &key)?.at), patience).is_some()
+                && continuous::successors(catalog, bad).all(|fix| fleet_state.attempt(&fix.id, &key).is_none())
         };
         total.running > 0
-            && (total.attempted > ROLLBACK_SAMPLE_MAX as u64
+            && (bad.next.is_none() && total.attempted > ROLLBACK_SAMPLE_MAX as u64
                 || fleet_state.attempts(&bad.id).take(ROLLBACK_SAMPLE_MAX).any(is_installing))
     }
 

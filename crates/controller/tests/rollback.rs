@@ -543,6 +543,20 @@ fn it_stays_in_progress_while_any_active_device_is_not_back() {
 }
 
 #[test]
+fn a_fix_does_not_end_it_while_devices_that_the_release_has_bricked_are_missing() {
+    let is_incomplete = |runner: &Runner| {
+        Statuses::new(&runner.state, runner.now).with_fleet_state(&runner.fleet_state).is_rolling_back(runner.release("r1"))
+    };
+    let mut runner = Runner::new();
+    runner.act("r1", PUBLISH);
+    (0..2).for_each(|device| checks(&mut runner, device, "r0", Some("r1")));
+    roll_back(runner.reported(0..2, "r1", Installing), "r1", None, false).unwrap();
+    runner.at(60).act("r2", PUBLISH).reported(0..1, "r2", Succeeded);
+    assert!(is_incomplete(runner.at(2 * HOUR)), "d1 is still silent");
+    assert!(!is_incomplete(runner.reported(1..2, "r2", Succeeded)));
+}
+
+#[test]
 fn status_and_progress_agree_on_devices_that_have_not_finished_the_bad_release() {
     use tidegate_fleet::EventKind::{Deferred, Downloading};
     for (reports, expected) in [(&[Downloading][..], "BACK 1"), (&[Installing, Deferred], "BACK 1"), (&[Installing], "PENDING 1")]

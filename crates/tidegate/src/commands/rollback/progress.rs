@@ -85,7 +85,7 @@ impl Progress {
                 plural(offline as usize, "offline device")
             ))),
             (stuck, _) => Err(Failure::Refused(format!(
-                "{} did not go back from {release}, or failed there",
+                "{} did not go back from {release}, or failed there\n  to stop waiting for one that cannot be repaired: tidegate device forget",
                 plural(stuck as usize, "device")
             ))),
         }

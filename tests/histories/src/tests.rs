@@ -100,6 +100,11 @@ fn canaries_that_are_lost_during_a_pause_still_hold_the_rollout() {
 }
 
 #[test]
+fn pinned_devices_do_not_keep_the_controller_from_coming_to_rest() {
+    assert_passes(8_381);
+}
+
+#[test]
 fn an_outage_after_a_skipped_gate_only_holds_a_good_release() {
     [26_046, 518_628].into_iter().for_each(assert_passes);
 }

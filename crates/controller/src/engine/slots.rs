@@ -339,8 +339,9 @@ impl<'a> Slots<'a> {
 
     /// The slots that need no proof: as many as `configured`, or fewer in a small fleet.
     fn canaries(&self, configured: u32) -> u64 {
-        let known =
-            self.live_devices(u64::from(configured) * pacing::FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
+        // Dismissing devices must never add a slot, or they would be dismissed and admitted in turn.
+        let live = self.live_devices(u64::from(configured) * pacing::FIRST_KNOWN_PART);
+        let known = self.ledger.summary().roster_members.min(live.unwrap_or(u64::MAX));
         let Population { admitted, inherited, .. } = self.population;
         let (own, first_max) = (known.saturating_sub(inherited.total()), configured.max(1).into());
         let first = pacing::first_slots(configured, own);

@@ -203,11 +203,20 @@ fn a_device_that_cannot_install_the_newest_release_does_not_wait_for_it() {
     let mut second = release(2);
     second.requirement.attributes.insert("board".to_owned(), texts(&["bench"]));
     let mut runner = both_completed(second);
+    assert_eq!(play(&mut runner, "r1", (100..101, "field"), 2, Rebooting).len(), 1);
     assert_eq!(offer(&runner, 100, "field").as_deref(), Some("r1"));
     let unplaced = Request { product: "os", device: Some("d100"), attributes: &[("board", "field")], ..Request::default() };
     let query = Query::UpdateFromAnyVersion { required: RequiredReleases::Install, can_install: &|_| true };
     assert_eq!(answer(&runner, &unplaced, query, Premises::default()).as_deref(), Some("r1"));
     assert_eq!(offer(runner.act_because("r2", Verb::Pause, "suspect"), 100, "field").as_deref(), Some("r1"));
+}
+
+#[test]
+fn a_release_keeps_pacing_the_devices_that_its_completed_successor_does_not_suit() {
+    let mut second = release(2);
+    second.requirement.attributes.insert("board".to_owned(), texts(&["bench"]));
+    assert_eq!(play(&mut both_completed(second.clone()), "r1", (100..250, "field"), 6, Rebooting).len(), 10);
+    assert_eq!(play(&mut both_completed(second), "r1", (100..130, "field"), 8, Succeeded).len(), 30);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{
-    Bundle, BundleId, BundleState, Catalog, Command, InstallMode, ObjectKind, ObjectRef, ProductId, Release, ReleaseId,
+    Artifact, Bundle, BundleId, BundleState, Catalog, Command, InstallMode, ObjectKind, ObjectRef, ProductId, Release, ReleaseId,
     Requirement, RolloutState, Scheme, Transition, Urgency, Verb, continuous, full_files, named_enum, waitlist,
 };
 
@@ -214,8 +214,6 @@ impl<'a> Pruning<'a> {
     /// Whether `later` is offered to every device that `release` suits.
     fn replaces(self, later: &Release, release: &Release) -> bool {
         let Some((new, old)) = self.bundle(later).zip(self.bundle(release)) else { return false };
-        let allows = |wide: &Requirement, narrow: &Requirement| wide == narrow || *wide == Requirement::default();
-        let platforms = |bundle: &'a Bundle| full_files(&bundle.artifacts).map(|it| &it.platform);
         let names = [ObjectRef::Release(later.id.clone()), ObjectRef::Bundle(later.bundle.clone())];
         let is_held = names.iter().flat_map(|name| self.index.users(name)).any(|user| match user {
             ObjectRef::Hold(id) => {
@@ -227,10 +225,7 @@ impl<'a> Pruning<'a> {
             && later.rollout.state != RolloutState::RolledBack
             && !self.is_in_progress(later)
             && !is_held
-            && allows(&later.requirement, &release.requirement)
-            && allows(&new.requires, &old.requires)
-            && platforms(old).all(|platform| platforms(new).any(|other| other == platform))
-            && accepts_as_many(later, release)
+            && suits_as_many((later, new), (release, old), |new, old| new.platform == old.platform)
             && (later.install_mode == InstallMode::Auto || later.install_mode == release.install_mode)
             && (release.urgency == Urgency::Normal || later.urgency == Urgency::Critical)
     }
@@ -259,6 +254,19 @@ impl<'a> Pruning<'a> {
     fn bundle(self, release: &Release) -> Option<&'a Bundle> {
         self.catalog.bundles().get(&release.bundle).map(|stored| &stored.body)
     }
+}
+
+/// Whether a later release suits every device that an earlier one does. `stands_in` says whether a file does so for another.
+pub(crate) fn suits_as_many(
+    (later, new): (&Release, &Bundle),
+    (earlier, old): (&Release, &Bundle),
+    stands_in: impl Fn(&Artifact, &Artifact) -> bool,
+) -> bool {
+    let allows = |wide: &Requirement, narrow: &Requirement| wide == narrow || *wide == Requirement::default();
+    allows(&later.requirement, &earlier.requirement)
+        && allows(&new.requires, &old.requires)
+        && full_files(&old.artifacts).all(|old| full_files(&new.artifacts).any(|new| stands_in(new, old)))
+        && accepts_as_many(later, earlier)
 }
 
 /// Whether the version requirement of `later` is the same, or accepts every lower version, as those of `deploy` do.

@@ -174,6 +174,15 @@ impl Artifact {
         self.parameters().any(|(name, _)| name == parameter::FROM || name.starts_with(parameter::NEEDS))
     }
 
+    /// Whether it is for the same hardware as another file, whichever build each contains.
+    #[must_use]
+    pub fn is_for_hardware_of(&self, other: &Self) -> bool {
+        let selects = |(name, _): &(&str, &str)| {
+            [parameter::BOARD, parameter::REVISION].contains(name) || name.starts_with(parameter::NEEDS)
+        };
+        self.target() == other.target() && self.parameters().filter(selects).eq(other.parameters().filter(selects))
+    }
+
     /// The devices that it is for, in words.
     #[must_use]
     pub fn audience(&self) -> String {

@@ -1,10 +1,15 @@
 //! Begins and ends the [pacing after the last gate](tidegate_model::late_pacing), and moves it between the releases of a cohort.
 
-use tidegate_model::{Exposure, LatePacing, Policy, Release, ReleaseId, Rollout, RolloutState, late_pacing, pacing, waitlist};
+use std::sync::Arc;
+
+use tidegate_model::{
+    Artifact, Exposure, LatePacing, Policy, Release, Rollout, RolloutState, Stored, late_pacing, pacing, waitlist,
+};
 
 use crate::commands::held;
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
+use crate::retention::suits_as_many;
 use crate::roster;
 use crate::settings::SAFE_DEFAULTS;
 
@@ -28,13 +33,15 @@ pub(crate) fn end(rollout: &mut Rollout) {
     rollout.open_boards.clear();
 }
 
-/// Lets a release that completes pace the devices in the place of the earlier ones. Devices cannot skip a required one, so that goes on.
+/// Lets a release that completes pace the devices in the place of the earlier ones. Devices cannot skip a required one, and some
+/// may suit only an earlier one, so those go on.
 pub(crate) fn replace_earlier(edit: &mut Edit, completed: &Release) {
     let is_replaced = |earlier: &Release| {
         late_pacing::is_in_force(&earlier.rollout)
             && earlier.rollout.was_completed
             && !earlier.required
-            && successors(edit, earlier).any(|(id, _)| id == completed.id)
+            && successors(edit, earlier).any(|later| later.body.id == completed.id)
+            && suits_devices_of(edit, completed, earlier)
     };
     for mut earlier in others(edit, completed, is_replaced) {
         earlier.rollout.late_pacing.iter_mut().for_each(|pacing| pacing.is_replaced = true);
@@ -50,9 +57,15 @@ pub(crate) fn restore_earlier(edit: &mut Edit, withdrawn: &Release) {
         return;
     }
     let is_restored = |earlier: &Release| {
+        let replaces = |later: &Release| {
+            later.id != withdrawn.id
+                && later.rollout.was_completed
+                && later.rollout.state != RolloutState::RolledBack
+                && suits_devices_of(edit, later, earlier)
+        };
         earlier.rollout.state != RolloutState::RolledBack
             && earlier.rollout.late_pacing.is_some_and(|pacing| pacing.is_replaced)
-            && !successors(edit, earlier).any(|(id, is_completed)| is_completed && id != withdrawn.id)
+            && !successors(edit, earlier).any(|later| replaces(&later.body))
     };
     for mut earlier in others(edit, withdrawn, is_restored) {
         earlier.rollout.late_pacing.iter_mut().for_each(|pacing| pacing.is_replaced = false);
@@ -60,11 +73,15 @@ pub(crate) fn restore_earlier(edit: &mut Edit, withdrawn: &Release) {
     }
 }
 
-/// The later releases on its path, each with whether it has completed and was not withdrawn.
-fn successors<'e>(edit: &'e Edit, release: &Release) -> impl Iterator<Item = (ReleaseId, bool)> + use<'e> {
+fn suits_devices_of(edit: &Edit, later: &Release, earlier: &Release) -> bool {
+    let bundles = edit.bundle(&later.bundle).zip(edit.bundle(&earlier.bundle));
+    bundles.is_none_or(|(new, old)| suits_as_many((later, &new.body), (earlier, &old.body), Artifact::is_for_hardware_of))
+}
+
+/// The later releases on its path.
+fn successors<'e>(edit: &'e Edit, release: &Release) -> impl Iterator<Item = Arc<Stored<Release>>> + use<'e> {
     let first = release.next.as_ref().and_then(|id| edit.release(id));
     std::iter::successors(first, |it| edit.release(it.body.next.as_ref()?))
-        .map(|it| (it.body.id.clone(), it.body.rollout.was_completed && it.body.rollout.state != RolloutState::RolledBack))
 }
 
 fn others(edit: &Edit, release: &Release, is_selected: impl Fn(&Release) -> bool) -> Vec<Release> {

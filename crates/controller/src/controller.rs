@@ -164,6 +164,13 @@ impl Controller {
             .collect()
     }
 
+    /// Whether its gates have learned the same from their fleets as those of another. A gate keeps what it has learned until its rollout
+    /// changes, so a new controller may count the same devices differently.
+    #[must_use]
+    pub fn has_learned_as(&self, other: &Self) -> bool {
+        self.ledgers.learned().eq(other.ledgers.learned())
+    }
+
     /// The releases whose counters were incomplete at the end of the last call.
     pub fn scanning(&self) -> impl Iterator<Item = &ReleaseId> {
         self.ledgers.incomplete()

@@ -17,7 +17,7 @@ use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId
 use self::scan::Budget;
 use self::tracked::{Cursor, Tracked};
 use crate::diff::{changed_keys, changed_members};
-use crate::engine::Overtaken;
+use crate::engine::{Learned, Overtaken};
 use crate::fleet::Fleet;
 use crate::grace::{Grace, Outage};
 use crate::ledger::{Change, Ledger, Rules};
@@ -106,6 +106,11 @@ impl Ledgers {
     /// The releases whose ledger is incomplete.
     pub(crate) fn incomplete(&self) -> impl Iterator<Item = &ReleaseId> {
         self.by_product.values().flatten().filter(|(_, tracked)| !tracked.is_complete()).map(|(id, _)| id)
+    }
+
+    /// What the gate of each rollout has learned from its fleet.
+    pub(crate) fn learned(&self) -> impl Iterator<Item = (&ReleaseId, Learned)> {
+        self.by_product.values().flatten().filter_map(|(id, tracked)| Some((id, tracked.ledger.rules().learned()?)))
     }
 
     fn tracked(&self, release: &Release) -> Option<&Tracked> {

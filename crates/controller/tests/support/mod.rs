@@ -229,13 +229,18 @@ impl Runner {
         // A rollout gives slots also in a share and after its last gate.
         let views = state.catalog().releases().values().map(|stored| RolloutView::of(state.catalog(), stored));
         let has_leases = views.into_iter().any(|view| view.policy.stages.iter().chain(view.stage()).any(has_own_times));
-        assert!(has_leases || commands == new.due(state, fleet_state, now), "{commands:?}");
         self.sliced.check(controller, &commands, has_leases, (state, fleet_state, now));
+        let new_commands = new.due(state, fleet_state, now);
+        // It also learns from the fleet as that is now.
+        let is_comparable = controller.has_learned_as(&new);
+        let must_agree = is_comparable && !has_leases;
+        assert!(!must_agree || commands == new_commands, "{commands:?}");
         for release in state.catalog().releases().keys() {
             let [running, new] =
                 [&mut *controller, &mut new].map(|controller| controller.explain(state, fleet_state, release, now).unwrap());
-            assert_eq!((running.counts, running.known), (new.counts, new.known));
-            assert!(has_leases || running == new, "{running:?} != {new:?}");
+            assert_eq!(running.known, new.known);
+            assert!(!is_comparable || running.counts == new.counts, "{:?} != {:?}", running.counts, new.counts);
+            assert!(!must_agree || running == new, "{running:?} != {new:?}");
         }
         commands
     }

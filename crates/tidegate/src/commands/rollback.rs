@@ -313,7 +313,7 @@ mod tests {
         for release in ["fw-a-2.0.0", "fw-b-2.0.0"] {
             assert!(keep_refusal(&mut outcome, progress.outcome(release)).is_ok());
         }
-        let message = outcome.unwrap_err().to_string();
+        let message = outcome.expect_err("devices are stuck").to_string();
         let counts = Vec::from_iter(message.lines().filter_map(|line| Some(line.split_once(',')?.0)));
         assert_eq!(counts, ["10 devices did not go back from fw-a-2.0.0", "10 devices did not go back from fw-b-2.0.0"]);
     }

@@ -61,8 +61,11 @@ fn healthy_servers_finish_in_three_generations_and_only_a_small_fleet_bakes_afte
         let reports = play_seeds(&run, 21).unwrap();
         let mut minutes = Vec::from_iter(reports.iter().map(|report| report.last().after.as_millis() / 60_000));
         minutes.sort_unstable();
-        println!("{devices} servers, seeds from {}: {minutes:?} minutes", run.seed);
-        assert!(reports.iter().all(Report::is_unattended) && minutes[7] <= often_within && minutes[20] <= always_within);
+        assert!(
+            reports.iter().all(Report::is_unattended) && minutes[7] <= often_within && minutes[20] <= always_within,
+            "{devices} servers, seeds from {}: {minutes:?} minutes",
+            run.seed
+        );
     }
 }
 

@@ -251,3 +251,17 @@ fn a_later_stage_that_is_edited_to_a_share_limits_the_paced_stage_before_it() {
     assert_eq!(reached.len(), within.max(50));
     assert_eq!(runner.release("r1").rollout.passed.len(), 2);
 }
+
+#[test]
+fn a_device_of_another_cohort_counts_once_it_reports_on_an_offer_that_it_got_without_a_slot() {
+    let mut runner = Runner::with(Policy { auto_complete: false, ..built_in("r1") });
+    assert_eq!(play(&mut runner, "r1", (0..40, "bench"), 14, Succeeded).len(), 40);
+    let lab = tidegate_model::Cohort { rules: vec![crate::support::of_env("lab")], ..crate::support::cohort("lab") };
+    runner.apply(vec![Spec::Cohort(lab)]).offers(50..51, &[("board", "bench"), ("env", "lab")], Some("r1"));
+    let attempted = |runner: &mut Runner| {
+        let tidegate_virtual::Cluster { state, fleet_state, controller, now, .. } = &mut runner.cluster;
+        let progress = controller.explain(state, fleet_state, &release_id("r1"), *now).unwrap();
+        progress.stages.iter().map(|stage| stage.outcomes.attempted).sum::<u64>()
+    };
+    assert_eq!(attempted(runner.reported(50..51, "r1", Rebooting)), 41);
+}

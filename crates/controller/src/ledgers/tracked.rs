@@ -88,15 +88,26 @@ impl Tracked {
         change: Change,
     ) {
         let known = device.known();
+        let (is_in_cohort, is_on_roster) = (cohort == Some(&release.cohort), release.rollout.admitted.contains(known.key));
+        if !is_in_cohort {
+            // A scan would not find any other, so it must count for nothing.
+            if attempt.is_none() && !is_on_roster {
+                return;
+            }
+            match change {
+                Change::Add => self.outsiders.insert(known.key.clone()),
+                Change::Remove => self.outsiders.remove(known.key),
+            };
+        }
         let runs = || fleet.catalog.releases().get(known.seen?.runs.as_ref()?);
         let claims_release = attempt.is_some() || known.seen.is_some_and(|seen| seen.runs.as_ref() == Some(&release.id));
         let row = DeviceRow {
             known,
-            is_in_cohort: cohort == Some(&release.cohort),
+            is_in_cohort,
             targeting: fleet.classify(&self.ledger.rules().targets, &known),
             attempt,
             is_stranger: claims_release && !self.ledger.rules().may_have_offered(&known, attempt, &release.rollout),
-            is_on_roster: release.rollout.admitted.contains(known.key),
+            is_on_roster,
             claim: Claim::None,
             is_dismissed: release.rollout.dismissed.contains(known.key),
             has_bundle: self.ledger.rules().has_passed && runs().is_some_and(|runs| runs.body.bundle == release.bundle),
@@ -105,12 +116,6 @@ impl Tracked {
         let claim = policy.map_or(Claim::None, |policy| self.ledger.rules().claim(&row, release, &policy.body));
         let row = DeviceRow { is_on_roster: self.ledger.rules().is_on_roster(&row), claim, ..row };
         self.ledger.apply(&row, change);
-        if !row.is_in_cohort && (attempt.is_some() || row.is_on_roster) {
-            match change {
-                Change::Add => self.outsiders.insert(known.key.clone()),
-                Change::Remove => self.outsiders.remove(known.key),
-            };
-        }
         let is_exposed = known.seen.filter(|_| row.is_in_cohort || attempt.is_some()).is_some_and(|seen| {
             seen.runs.as_ref() == Some(&release.id) || (seen.is_offer_open && seen.offered.as_ref() == Some(&release.id))
         });

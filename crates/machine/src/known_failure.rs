@@ -130,7 +130,8 @@ fn require_none(edit: &Edit, offers: &[Offer<'_>], accepted: &[&ReleaseId]) -> R
 }
 
 /// How the release has failed. A rollback counts, because it ends the hold or precedes the verdict that would.
-fn failure_of(Release { rollout, .. }: &Release) -> Option<&'static str> {
+#[must_use]
+pub fn failure_of(Release { rollout, .. }: &Release) -> Option<&'static str> {
     if rollout.gate_failed {
         Some("was stopped by its gate")
     } else if rollout.held().is_some_and(|held| held.is_for_silence()) {

@@ -3,9 +3,10 @@
 //! Only the latest release of a cohort can be limited. So two environments can be on different versions, each with its own rollout,
 //! only if each has a cohort.
 
-use tidegate_machine::copy_name;
+use tidegate_machine::known_failure::failure_of;
 use tidegate_machine::promotion::unused_name;
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
+use tidegate_machine::{copy_name, environments};
 use tidegate_model::{
     Artifact, Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, Feature, HoldScope, Invalid, Policy, Ppm, Product,
     Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Selector, Spec, Stage, Timestamp, VersionText, board, continuous,
@@ -32,7 +33,8 @@ pub struct Environment {
 }
 
 /// The cohort for a deployment to `env=NAME`; `None` if it belongs in `default`. The cohort is created when the default cohort
-/// cannot take `version` without withdrawing a release that other devices need, or that has finished.
+/// cannot take `version` without withdrawing a release that other devices need, or that has finished, or without offering it again to
+/// the devices on which it has failed.
 pub fn environment(
     catalog: &Catalog,
     default: &Target,
@@ -51,21 +53,36 @@ pub fn environment(
     }
     let name = name.filter(|name| cohorts().all(|cohort| cohort.id != *name))?;
     let source = cohorts().find(|cohort| cohort.id == default.cohort)?;
-    let latest = graph::constrained_latest(catalog, default, now)?;
-    let policy = policy_of(catalog, &latest.id);
-    let is_finished = latest.rollout.state == RolloutState::Active && last_stage_has_passed(latest, &policy, now);
-    let is_own_rollout = !is_finished && current_stage(latest, &policy).is_some_and(|stage| rule.covers(&stage.selector));
-    let exists = catalog.releases().contains_key(&default.release_id(version).ok()?);
-    if exists || is_own_rollout || !can_leave(catalog, default, source) {
+    let latest = graph::constrained_latest(catalog, default, now);
+    let is_needed = match catalog.releases().get(&default.release_id(version).ok()?) {
+        Some(existing) => has_failed_elsewhere(catalog, &existing.body, names.first()?),
+        None => latest.is_some(),
+    };
+    if !is_needed
+        || latest.is_some_and(|latest| rolls_out_to(catalog, latest, &rule, now))
+        || !can_leave(catalog, default, source)
+    {
         return None;
     }
     let target = target(&name);
-    let copies = copy_path(&offered_to(catalog, default, Some(latest), &rule, |_| true), &target, Some(version))?;
+    let copies = copy_path(&offered_to(catalog, default, latest, &rule, |_| true), &target, Some(version))?;
     Some(Environment {
         target,
         selector,
         new_objects: split_off(Cohort { id: name, rules: vec![rule], ..source.clone() }, copies),
     })
+}
+
+/// Whether the release is in a stage that is only for these devices.
+fn rolls_out_to(catalog: &Catalog, release: &Release, rule: &Selector, now: Timestamp) -> bool {
+    let policy = policy_of(catalog, &release.id);
+    let is_finished = release.rollout.state == RolloutState::Active && last_stage_has_passed(release, &policy, now);
+    !is_finished && current_stage(release, &policy).is_some_and(|stage| rule.covers(&stage.selector))
+}
+
+/// Whether the release has failed, and is only for other environments.
+fn has_failed_elsewhere(catalog: &Catalog, release: &Release, environment: &str) -> bool {
+    failure_of(release).is_some() && environments::of_release(catalog, release).is_some_and(|own| !own.contains(environment))
 }
 
 /// The cohort of a board below that of `parent`. A new one starts with copies of the parent's releases that have a file for the board.

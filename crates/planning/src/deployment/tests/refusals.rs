@@ -86,6 +86,22 @@ fn a_version_that_has_failed_in_one_environment_is_refused_in_another() {
 }
 
 #[test]
+fn an_acknowledged_deployment_reaches_its_environment_and_not_the_one_in_which_the_version_has_failed() {
+    for (step, is_rolled_back) in [(failure(), false), (failure(), true), (hold(HeldCause::NoReports, "silent"), true)] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        cluster.deploy(to("2.0.0", "test"));
+        cluster.steer("web-2.0.0", step);
+        if is_rolled_back {
+            let rollback = crate::rollback::plan(cluster.catalog(), cluster.body("web-2.0.0"), &Default::default());
+            cluster.run(rollback.command.unwrap()).unwrap();
+        }
+        cluster.assert_needs_acknowledgement(cluster.command(to("2.0.0", "prod")));
+        assert_eq!(cluster.offers(), ["1.0.0", "2.0.0", "1.0.0"]);
+        assert_eq!(cluster.plan(to("2.0.0", "prod")).unwrap().command, None);
+    }
+}
+
+#[test]
 fn a_rollback_keeps_a_version_refused_although_it_ends_the_hold() {
     let mut cluster = Cluster::with_split();
     cluster.steer("web-prod-3.0.0", hold(HeldCause::NoReports, "silent"));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_fleet::facts::SeenFacts;
 use tidegate_fleet::{Event, FleetState, RuleAttributes};
 use tidegate_gateway::refresh_interval;
 use tidegate_model::presence::Tracking;
@@ -15,8 +16,9 @@ pub(crate) struct NewsFilter<'a> {
     catalog: &'a Catalog,
     fleet_state: &'a FleetState,
     at: Timestamp,
-    /// Devices with news earlier in the batch, and the time of their latest check. A return to their stored state is news too.
-    changed: BTreeMap<(ProductId, DeviceKey), Option<Timestamp>>,
+    /// Devices with news earlier in the batch, with the time and the facts of their latest check. A return to their stored state is
+    /// news too.
+    changed: BTreeMap<(ProductId, DeviceKey), (Option<Timestamp>, SeenFacts)>,
     /// Read at the first sighting.
     tracking: Option<BTreeMap<&'a ProductId, Tracking>>,
     /// Of the releases that the batch has named.
@@ -68,13 +70,19 @@ impl<'a> NewsFilter<'a> {
         {
             return None;
         }
-        let stored = || Some(self.fleet_state.device(&device.0, &device.1)?.checks?.last_at);
-        let (latest, own) = (self.changed.get(&device).copied().unwrap_or_else(stored), sighting.timing.map(|check| check.at));
-        // An edge can deliver a check after the device has made a later one elsewhere. Then only its offer or its outcome matters.
-        if own.is_some() && own < latest && inferred.is_none() && sighting.offered.is_none() {
-            return None;
-        }
-        self.changed.insert(device, latest.max(own));
+        let stored =
+            || self.fleet_state.device(&device.0, &device.1).map(|it| (it.checks.map(|it| it.last_at), it.facts.clone()));
+        let (latest, own) = (self.changed.get(&device).cloned().or_else(stored), sighting.timing.map(|check| check.at));
+        let latest = match latest {
+            // An edge can deliver a check after the device has made a later one elsewhere. Then only its offer or its outcome matters.
+            Some((at, facts)) if own.is_some() && own < at => {
+                (inferred.is_some() || sighting.offered.is_some()).then_some(())?;
+                self.fleet_state.supersede(sighting, &facts);
+                (at, facts)
+            }
+            latest => (latest.and_then(|(at, _)| at).max(own), SeenFacts::of(sighting)),
+        };
+        self.changed.insert(device, latest);
         Some(News { inferred })
     }
 
@@ -91,6 +99,7 @@ impl<'a> NewsFilter<'a> {
 mod tests {
     use std::sync::Arc;
 
+    use tidegate_fleet::Software;
     use tidegate_model::{CatalogChange, Cohort, CohortId, Created, Object, Product, Selector, Stored};
 
     use super::*;
@@ -158,6 +167,30 @@ mod tests {
         let offered = wire::Sighting { offered: "r1".to_owned(), ..at(985, "d1 us") };
         let batch = vec![at(980, "d1 us"), offered.clone(), at(995, "d1 asia"), at(992, "d1 us")];
         assert_eq!(NewsFilter::new(&catalog, &fleet_state, SEEN_AT).select(batch), [offered, at(995, "d1 asia")]);
+    }
+
+    #[test]
+    fn a_late_check_adds_its_offer_and_replaces_nothing_that_the_device_has_reported_since() {
+        let at = |secs: i64, text, version: &str, offered: &str| wire::Sighting {
+            checked_at_ms: Some(secs * 1_000),
+            version: version.to_owned(),
+            offered: offered.to_owned(),
+            ..sighting(text)
+        };
+        for batch_size in [1, 2] {
+            let (catalog, mut fleet_state) = (Catalog::default(), FleetState::new());
+            for batch in [at(990, "d1 eu", "2.0", ""), at(985, "d1 us", "1.0", "r1")].chunks(batch_size) {
+                let before = fleet_state.clone();
+                let mut filter = NewsFilter::new(&catalog, &before, SEEN_AT);
+                for mut timed in sightings_in(batch.to_vec(), &catalog, SEEN_AT) {
+                    filter.assess(&mut timed).unwrap();
+                    fleet_state.record_sighting(&timed.sighting, SEEN_AT);
+                }
+            }
+            let seen = fleet_state.device(&ProductId::new("os").unwrap(), &DeviceKey::new("d1").unwrap()).unwrap();
+            assert_eq!((seen.facts.attribute("region"), seen.software()), (Some("eu"), Software::Unknown("2.0")));
+            assert_eq!(seen.offered.as_ref().map(ReleaseId::as_str), Some("r1"));
+        }
     }
 
     #[test]

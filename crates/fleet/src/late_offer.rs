@@ -3,12 +3,27 @@
 
 use std::sync::Arc;
 
+use tidegate_model::metrics::is_metric;
+
 use crate::attempt::Attempt;
 use crate::event::Sighting;
+use crate::facts::SeenFacts;
 use crate::limits::OFFER_CLOCK_SKEW;
 use crate::{FleetState, Seen};
 
 impl FleetState {
+    /// Reduces a check to its offer and its metrics, because the device has reported `newer` facts in a later one.
+    pub fn supersede(&self, sighting: &mut Sighting, newer: &SeenFacts) {
+        let (seen, checked_at) = (self.device(&sighting.product, &sighting.device), sighting.timing.map(|check| check.at));
+        // One that predates an installation names only the release that the device has updated from.
+        if !seen.is_some_and(|seen| self.predates_installation(&seen, sighting, checked_at)) {
+            sighting.forget_software();
+        }
+        sighting.attributes.retain(|name, _| is_metric(name));
+        sighting.attributes.extend(newer.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())));
+        sighting.tags = newer.tags().map(str::to_owned).collect();
+    }
+
     /// The attempt that began after this check got its offer, if the check names another previous release than the attempt has.
     pub(crate) fn attempt_to_correct(&self, seen: &Seen, sighting: &Sighting) -> Option<Arc<Attempt>> {
         let (checked_at, runs) = (sighting.timing?.at, sighting.runs.as_ref()?);

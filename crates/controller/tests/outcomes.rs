@@ -68,7 +68,7 @@ fn the_status_counts_the_devices_of_a_stage_without_a_gate() {
 }
 
 #[test]
-fn a_failed_download_is_no_failure_in_the_table_or_the_totals_also_after_a_restart() {
+fn a_failed_download_is_no_failure_in_the_table_or_the_totals_also_after_a_restart_or_its_expiry() {
     let (mut runner, release) = (Runner::with(canary("r1", Gate { approvals: 1, ..Gate::default() })), release_id("r1"));
     runner.sees(0..3, &[]).reports(0, "r1", Failed, "E5").reports(1, "r1", Failed, "DOWNLOAD_FAILED");
     runner.reports(2, "r1", Failed, "DOWNLOAD_FAILED").reported(2..3, "r1", Succeeded);
@@ -79,5 +79,9 @@ fn a_failed_download_is_no_failure_in_the_table_or_the_totals_also_after_a_resta
         assert_eq!(Vec::from_iter(table.iter().map(|row| (row.failed, row.downloading, row.succeeded))), [(1, 1, 1)]);
         let total = fleet_state.total_outcomes(&release);
         assert_eq!((total.attempted, total.failed, total.succeeded), (2, 1, 1));
+        let (mut without_attempts, mut without_device) = (fleet_state.clone(), fleet_state);
+        without_attempts.forget(&[tidegate_fleet::Finished { release: release.clone(), is_deleted: false }]);
+        without_device.remove_devices(&crate::support::os(), &[crate::support::key("d1")], None, runner.now);
+        assert_eq!([without_attempts, without_device].map(|it| it.total_outcomes(&release)), [total; 2]);
     }
 }

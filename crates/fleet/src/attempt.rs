@@ -211,6 +211,11 @@ impl Attempt {
         self.has_failed() && self.strikes() == 0
     }
 
+    /// Whether the totals of its release leave it out.
+    pub(crate) fn counts_as_failed_download(&self) -> bool {
+        self.has_only_failed_to_download() && !self.is_crashing()
+    }
+
     /// Whether it has failed, and only ever to download. It may have succeeded since.
     pub fn blames_only_downloads(&self) -> bool {
         !self.failures.is_empty() && self.failed_installations().is_empty()

@@ -6,7 +6,7 @@ use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Timestamp};
 
 use crate::registers::device_register;
 use crate::sum::Sum;
-use crate::totals::Counted;
+use crate::totals::{Counted, Totals};
 use crate::{FleetState, ReleaseAttempts};
 
 /// A release whose attempts no gate watches any more.
@@ -34,9 +34,8 @@ impl FleetState {
     /// are not new problems of the next release.
     pub fn forget(&mut self, finished: &[Finished]) {
         for Finished { release, is_deleted } in finished {
-            let Some(ReleaseAttempts { product, bundle, table, rows, codes, totals, mut forgotten, .. }) =
-                self.by_release.remove(release)
-            else {
+            let forgotten = Totals(self.outcomes(release));
+            let Some(ReleaseAttempts { product, bundle, table, rows, codes, .. }) = self.by_release.remove(release) else {
                 continue;
             };
             self.product_mut(&product).totals.replace(rows, Sum::default());
@@ -47,7 +46,6 @@ impl FleetState {
                     self.roll_backs = self.roll_backs.iter().filter(|(_, of, _)| *of != bundle).cloned().collect();
                 }
             } else {
-                totals.iter().for_each(|(stage, counted)| forgotten.add(stage, counted));
                 self.by_release.insert(
                     release.clone(),
                     ReleaseAttempts { codes, forgotten, ..ReleaseAttempts::new(product, bundle, self.tables.create()) },
@@ -92,7 +90,7 @@ impl FleetState {
 
     fn remove_attempt(&mut self, release: &ReleaseId, key: &DeviceKey) {
         if let Some((attempt, attempts)) = self.attempt(release, key).zip(self.by_release.get_mut(release)) {
-            attempts.forgotten.note(None, Counted::of(&attempt));
+            attempts.forgotten.note(None, Counted::of(&attempt).filter(|_| !attempt.counts_as_failed_download()));
             self.put_attempt((release, key), Some(&attempt), None, None);
         }
     }

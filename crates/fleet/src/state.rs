@@ -67,7 +67,7 @@ impl ReleaseAttempts {
 
     /// Adds an attempt to `failed_downloads` or removes it, if it is one.
     pub(crate) fn count_failed_download(&mut self, attempt: &Attempt, is_present: bool) {
-        if attempt.has_only_failed_to_download() && !attempt.is_crashing() {
+        if attempt.counts_as_failed_download() {
             crate::bucket::count(&mut self.failed_downloads, (attempt.first_in, attempt.before.clone()), is_present);
         }
     }

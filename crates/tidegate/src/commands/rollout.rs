@@ -95,7 +95,7 @@ async fn device_key(client: &Client, release: &ReleaseId, name: DeviceKey) -> Ou
     let views = match client.describe_device(name.as_str(), Some(release.product.as_str()), 0).await {
         Err(error) if error.code() == "NOT_FOUND" => {
             let failure = client.get(&ObjectRef::Failure(release.bundle, name.clone()), Consistency::Linearizable).await;
-            return Ok(failure.map(|_| name).map_err(|_| error)?);
+            return Ok(failure.map(|_| name).map_err(|other| if other.code() == error.code() { error } else { other })?);
         }
         views => views?,
     };

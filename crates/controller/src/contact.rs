@@ -15,8 +15,8 @@ use tidegate_model::{
 };
 
 use crate::limits::{
-    CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, CONTROL_OVERDUE_INTERVALS, OVERDUE_INTERVALS,
-    ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS,
+    CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, CONTROL_OVERDUE_INTERVALS, ROLLBACK_INSTALL_MAX,
+    ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS,
 };
 use crate::rollout_view::RolloutView;
 use crate::sample::{Sample, sample};
@@ -35,22 +35,14 @@ pub(crate) struct Contact {
 }
 
 impl Contact {
-    pub(crate) fn overdue_after(seen: &Seen) -> Option<Span> {
-        Some(seen.checks?.cadence.usual()?.times(OVERDUE_INTERVALS))
-    }
-
-    fn unchecked_since(seen: &Seen) -> Option<Timestamp> {
-        seen.history.updated_at.filter(|at| seen.checks.is_some_and(|checks| checks.last_at <= *at))
-    }
-
     pub(crate) fn of(seen: Option<&Seen>, release: &ReleaseId) -> Self {
         let checks = seen.and_then(|seen| seen.checks);
         let running = seen.filter(|seen| seen.runs.as_ref() == Some(release));
         Self {
             last_at: checks.map(|checks| checks.last_at),
-            overdue_after: seen.and_then(Self::overdue_after),
+            overdue_after: seen.and_then(Seen::overdue_after),
             runs_release: running.is_some(),
-            unchecked_since: running.and_then(Self::unchecked_since),
+            unchecked_since: running.and_then(Seen::unchecked_since),
         }
     }
 }
@@ -155,7 +147,7 @@ fn awaits_check_of(fleet_state: &FleetState, catalog: &Catalog, device: &DeviceK
         Some(end_of(since, soak)).filter(|soaked_at| last_at < Some(*soaked_at))
     });
     // A continuous gate needs it after completion, which may come during the soak.
-    let first = Contact::unchecked_since(seen).and_then(|updated_at| {
+    let first = seen.unchecked_since().and_then(|updated_at| {
         let gate = catalog.policies().get(seen.runs.as_ref()?)?.body.stages.last()?.gate.as_ref()?;
         gate.continuous.then(|| updated_at.plus(Span::from_millis(1)))
     });
@@ -178,13 +170,14 @@ fn awaits_check_of(fleet_state: &FleetState, catalog: &Catalog, device: &DeviceK
         let deadline = watched(release)?.stage()?.gate.as_ref()?.test_deadline()?;
         Some(next_logged_wait(deadline, seen.offered_at?, last_at))
     });
-    let samples = [
+    let others = [
         awaits_control(fleet_state, catalog, device, seen),
         crate::metrics::sampling::awaits_metrics(fleet_state, catalog, device, seen),
+        seen.sign_of_life_from(),
     ];
     let rolled_back = seen.offered.as_ref().and_then(|id| withdrawal::rollback_since(&catalog.releases().get(id)?.body.rollout));
     let confirmation = rolled_back.filter(|since| seen.checked_at() < *since);
-    signs_of_life.chain(confirmation).chain(proof).chain(first).chain(waiting).chain(samples.into_iter().flatten()).min()
+    signs_of_life.chain(confirmation).chain(proof).chain(first).chain(waiting).chain(others.into_iter().flatten()).min()
 }
 
 /// The time from which a rollout needs the next check of a sampled device.
@@ -221,5 +214,5 @@ pub(crate) fn installing_since(
 pub(crate) fn silence_limit<'a>(patience: Span, seen: &Seen, earlier: impl IntoIterator<Item = &'a Attempt>) -> Span {
     let took = |attempt: &Attempt| Some(attempt.outcomes.first()?.ingested.at.since(attempt.began_at?));
     let installs = earlier.into_iter().filter_map(took).map(|span| span.times(ROLLBACK_SILENCE_INSTALLS));
-    installs.chain(Contact::overdue_after(seen)).fold(patience.max(ROLLBACK_INSTALL_MIN), Span::max)
+    installs.chain(seen.overdue_after()).fold(patience.max(ROLLBACK_INSTALL_MIN), Span::max)
 }

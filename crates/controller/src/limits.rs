@@ -59,8 +59,6 @@ pub const PRESENCE_PERIODS: u64 = 2;
 /// The time that nodes and edges need to begin presence tracking and to deliver its sightings.
 pub const PRESENCE_LAG: Span = Span::from_secs(10);
 
-/// A device that checks regularly is overdue after this many of its usual intervals.
-pub const OVERDUE_INTERVALS: u64 = 3;
 /// The control group for silence has one in this many devices of a product, within the next two limits, or up to twice as many.
 pub const CONTACT_CONTROL_PART: u64 = 32;
 /// Its least and its greatest size. The least is also the number of first canaries that are watched after their proof.

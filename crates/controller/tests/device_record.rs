@@ -4,8 +4,9 @@ use proptest::prelude::*;
 use tidegate_eligibility::{Reason, Snapshot, Stamp};
 use tidegate_fleet::EventKind::{self, Crashed, Downloading, Installing, RolledBackLocally, Succeeded};
 use tidegate_fleet::breakdown::{Breakdown, Counted, Share};
-use tidegate_fleet::census::Census;
+use tidegate_fleet::census::{Census, Signs};
 use tidegate_fleet::known::Loaded;
+use tidegate_fleet::limits::FIT_SAMPLE_ROWS;
 use tidegate_fleet::status::{Cause, FleetStatus};
 use tidegate_fleet::{CheckTiming, LastCheck, ReleaseFinder, ReportedRelease, Sighting, Software, find_devices};
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
@@ -221,6 +222,48 @@ fn a_release_that_fits_no_device_needs_attention() {
     assert_eq!(Vec::from_iter(status(&runner).findings.iter().map(|it| it.cause)), [Cause::FitsNoDevice]);
     check(&mut runner, "d2", "0.0.0", &[("model", "x")], None);
     assert_eq!(status(&runner).findings, []);
+}
+
+#[test]
+fn a_small_environment_that_a_release_does_not_fit_is_found_in_a_large_fleet() {
+    let mut runner = Runner::new();
+    let requires = Requirement { attributes: [("model".to_owned(), texts(&["x"]))].into(), ..Requirement::default() };
+    let stages = ["test", "prod"].map(|env| Stage { selector: of_env(env), ..stage(env, Exposure::All, None) });
+    runner.apply(vec![Spec::Bundle(Bundle { requires, ..bundle("b3") }), Spec::Release(Box::new(release(3)))]);
+    runner.apply(vec![Spec::Policy(staged("r3", stages.into()))]).act("r3", PUBLISH);
+    // The keys of the devices that it fits come last in their environment.
+    for number in 0..FIT_SAMPLE_ROWS + 100 {
+        let model = if number < FIT_SAMPLE_ROWS { "y" } else { "x" };
+        check(&mut runner, &format!("prod-{number:05}"), "0.0.0", &[("env", "prod"), ("model", model)], None);
+    }
+    check(&mut runner, "test-1", "0.0.0", &[("env", "test"), ("model", "y")], None);
+    let findings = Vec::from_iter(status(&runner).findings.iter().map(|it| (it.cause, it.place.to_string())));
+    assert_eq!(findings, [(Cause::FitsNoDevice, "stable (env=test)".to_owned())]);
+}
+
+#[test]
+fn a_device_that_stops_checking_during_an_update_is_silent_within_two_hours() {
+    let mut runner = completed();
+    let condition = |runner: &Runner, name| {
+        let product = &runner.state.catalog().products()[&os()].body;
+        Signs::of(product, runner.fleet_state.device(&os(), &key(name)).as_deref()).condition(product, runner.now).as_str()
+    };
+    for name in ["d1", "d2", "d3", "d4"] {
+        check(&mut runner, name, "0.0.0", &[], Some("r1"));
+        let timing = Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(300)) });
+        let regular = Sighting { timing, ..runner.fleet_state.last_sighting(&os(), &key(name)).unwrap() };
+        runner.record(&regular);
+    }
+    runner.at(10).reported(1..5, "r1", Installing).at(60).reported(3..5, "r1", Succeeded);
+    // `d2` waits for a restart, and `d4` has updated.
+    for secs in (300..20 * HOUR).step_by(300) {
+        check(runner.at(secs), "d2", "0.0.0", &[], Some("r1"));
+        check(&mut runner, "d4", "1.0.0", &[], None);
+        assert_eq!(["d2", "d4"].map(|name| condition(&runner, name)), ["updating", "healthy"], "{secs}");
+        let broken = ["d1", "d3"].map(|name| condition(&runner, name));
+        assert!(secs > HOUR || broken == ["updating", "healthy"], "{secs} {broken:?}");
+        assert!(secs < 2 * HOUR || broken == ["silent", "silent"], "{secs} {broken:?}");
+    }
 }
 
 #[test]

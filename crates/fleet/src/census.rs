@@ -10,13 +10,14 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use tidegate_eligibility::Membership;
 use tidegate_model::{
-    Catalog, CohortId, DeviceKey, DeviceRecord, DeviceState, Product, ProductId, ReleaseId, Span, Timestamp, Updater, environment,
+    Catalog, CohortId, DeviceKey, DeviceRecord, DeviceState, Product, ProductId, ReleaseId, Span, Timestamp, Updater, board,
+    environment,
 };
 
 use crate::bucket::round_up;
 use crate::known::{Known, LOOKUP_COST_ROWS, Loaded};
-use crate::limits::{CENSUS_SEEN_BUCKETS, CRASH_LOOP_BUCKET, CRASH_LOOP_GAP_MAX, SILENT_AFTER_MAX};
-use crate::seen::Phase;
+use crate::limits::{CENSUS_SEEN_BUCKETS, CRASH_LOOP_BUCKET, CRASH_LOOP_GAP_MAX, SILENT_AFTER_MAX, UPDATE_SILENCE_BUCKET};
+use crate::place_samples::{Place, PlaceSamples};
 use crate::{FleetState, Seen};
 
 tidegate_model::named_enum! {
@@ -27,7 +28,7 @@ tidegate_model::named_enum! {
         Departed = "departed",
         /// It says that its software is down or half installed, or keeps crashing.
         Unhealthy = "unhealthy",
-        /// It has not been seen for a day, or ever.
+        /// It has not been seen for a day, or ever, or it has stopped checking during an update.
         Silent = "silent",
         /// It downloads or installs a release.
         Updating = "updating",
@@ -45,6 +46,8 @@ pub struct Signs {
     crashing_until: Option<Timestamp>,
     /// Likewise.
     seen_at: Option<Timestamp>,
+    /// Likewise.
+    overdue_at: Option<Timestamp>,
 }
 
 /// What the devices of one counter have in common.
@@ -77,6 +80,7 @@ struct Counts {
     as_of: Timestamp,
     environments: Arc<BTreeSet<Arc<str>>>,
     groups: OrdMap<Group, u64>,
+    samples: PlaceSamples,
     rows_read: u64,
 }
 
@@ -85,21 +89,30 @@ pub fn silent_after(product: &Product) -> Span {
     product.active_window.min(SILENT_AFTER_MAX)
 }
 
+impl Group {
+    pub(crate) fn place(&self, catalog: &Catalog, product: &ProductId) -> Place {
+        let cohort = self.cohort.as_ref().map(|id| board::without_board(catalog, product, id).clone());
+        Place { cohort, environment: self.environment.clone() }
+    }
+}
+
 impl Signs {
     /// Those of a device, which may only be registered.
     pub fn of(product: &Product, seen: Option<&Seen>) -> Self {
         let Some(seen) = seen else { return Self::default() };
         let crashes = seen.history.earlier_crash_at.zip(seen.history.last_crash_at);
         let looping = crashes.filter(|(earlier, last)| *last <= earlier.plus(CRASH_LOOP_GAP_MAX));
-        let mut begun = seen.open_attempts.iter().filter(|open| open.phase != Phase::Offered && !open.is_deferred);
-        let is_current = |release| seen.runs.as_ref() != Some(release) && seen.offered.as_ref().is_none_or(|it| it == release);
         // For a hawkBit client, the attribute only names an installation that it has never confirmed.
         let is_own_word = seen.report.as_ref().is_none_or(|report| report.updater != Some(Updater::Ddi));
         Self {
             is_unhealthy: seen.unhealthy_release().is_some() && is_own_word,
-            is_updating: begun.any(|open| is_current(&open.release)),
+            is_updating: seen.installations().next().is_some(),
             crashing_until: looping.map(|(_, last)| round_up(last.plus(CRASH_LOOP_GAP_MAX), CRASH_LOOP_BUCKET)),
             seen_at: Some(round_up(seen.at, Span::from_millis(silent_after(product).as_millis() / CENSUS_SEEN_BUCKETS))),
+            overdue_at: seen
+                .overdue_at()
+                .filter(|at| *at < seen.at.plus(silent_after(product)))
+                .map(|at| round_up(at, UPDATE_SILENCE_BUCKET)),
         }
     }
 
@@ -109,6 +122,7 @@ impl Signs {
             Some(at) if at.plus(product.active_window) <= now => Condition::Departed,
             _ if self.is_unhealthy || self.crashing_until > Some(now) => Condition::Unhealthy,
             at if at.is_none_or(|at| at.plus(silent_after(product)) <= now) => Condition::Silent,
+            _ if self.overdue_at.is_some_and(|at| at <= now) => Condition::Silent,
             _ if self.is_updating => Condition::Updating,
             _ => Condition::Healthy,
         }
@@ -138,19 +152,24 @@ impl Census {
         let Some(old) = &self.complete else { return false };
         let mut new = Counts { groups: old.groups.clone(), ..self.begin(catalog, fleet_state, now) };
         let Some(changed) = old.changes(&new, &self.product, rows_max) else { return false };
-        let mut deltas = BTreeMap::new();
+        let (mut deltas, mut samples) = (BTreeMap::new(), old.samples.clone());
         for (counts, delta) in [(old, -1), (&new, 1)].into_iter().filter(|_| !changed.is_empty()) {
             let devices = changed.iter().map(|key| Loaded::find(&counts.catalog, &counts.fleet_state, &self.product, key));
-            counts.tally(&self.product, devices, delta, &mut deltas);
+            counts.tally(&self.product, devices, delta, (&mut deltas, &mut samples));
         }
         new.add(deltas);
-        self.complete = Some(new);
+        self.complete = Some(Counts { samples, ..new });
         true
     }
 
     /// The last complete counters, and the time of which they are; `None` before the first.
     pub fn groups(&self) -> Option<(impl Iterator<Item = (&Group, u64)>, Timestamp)> {
         self.complete.as_ref().map(|counts| (counts.groups.iter().map(|(group, devices)| (group, *devices)), counts.as_of))
+    }
+
+    /// Some of the devices of a place, and all of a small one.
+    pub(crate) fn sample<'a>(&'a self, place: &'a Place) -> impl Iterator<Item = &'a DeviceKey> {
+        self.complete.iter().flat_map(|counts| counts.samples.of(place))
     }
 
     /// How much of the scan in progress is done; `None` if there is none.
@@ -170,6 +189,7 @@ impl Census {
             as_of: now,
             environments,
             groups: OrdMap::new(),
+            samples: PlaceSamples::default(),
             rows_read: 0,
         }
     }
@@ -194,10 +214,12 @@ impl Counts {
     /// Counts `rows_max` devices from `first` on, and returns the next one.
     fn scan(&mut self, product: &ProductId, first: Option<DeviceKey>, rows_max: u64) -> Option<DeviceKey> {
         let (mut devices, mut deltas) = (Loaded::scan(&self.catalog, &self.fleet_state, product, first), BTreeMap::new());
-        self.tally(product, devices.by_ref().take(usize::try_from(rows_max).unwrap_or(usize::MAX)), 1, &mut deltas);
+        let (mut samples, rows) = (std::mem::take(&mut self.samples), usize::try_from(rows_max).unwrap_or(usize::MAX));
+        self.tally(product, devices.by_ref().take(rows), 1, (&mut deltas, &mut samples));
         let next = devices.next().map(|device| device.key);
         drop(devices);
         self.add(deltas);
+        self.samples = samples;
         self.rows_read = self.rows_read.saturating_add(rows_max);
         next
     }
@@ -207,7 +229,7 @@ impl Counts {
         product: &ProductId,
         devices: impl Iterator<Item = Loaded<'a>>,
         delta: i64,
-        deltas: &mut BTreeMap<Group, i64>,
+        (deltas, samples): (&mut BTreeMap<Group, i64>, &mut PlaceSamples),
     ) {
         let Some(product) = self.catalog.products().get(product).map(|stored| &stored.body) else { return };
         let membership = Membership::of(&self.catalog, product);
@@ -223,6 +245,12 @@ impl Counts {
                     runs: known.seen.and_then(|seen| seen.runs.clone()),
                     signs: Signs::of(product, known.seen),
                 };
+                let place = group.place(&self.catalog, &product.id);
+                if delta > 0 {
+                    samples.insert(place, known.key)
+                } else {
+                    samples.remove(&place, known.key)
+                }
                 *deltas.entry(group).or_default() += delta;
             }
         }

@@ -47,6 +47,12 @@ pub const STEPS_BACK_MAX: usize = 1_000;
 pub const COMPARISON_ATTRIBUTES: [&str; 2] = ["model", "region"];
 /// Time without contact after which a device is silent, unless its product's `active_window` is shorter.
 pub const SILENT_AFTER_MAX: Span = Span::from_secs(24 * 60 * 60);
+/// A device that checks regularly is overdue after this many of its usual intervals.
+pub const OVERDUE_INTERVALS: u64 = 3;
+/// During an update, it is silent this much later. A node or an edge suppresses an unchanged check for as long.
+pub const UPDATE_SILENCE: Span = Span::from_secs(60 * 60);
+/// The devices that become silent during an update share a counter for each period of this length.
+pub const UPDATE_SILENCE_BUCKET: Span = Span::from_secs(15 * 60);
 /// False-positive rate of the crash and silence comparisons.
 pub const COMPARISON_FALSE_ALARMS: f64 = 0.01;
 /// Hours with crashes or restarts retained per release; the oldest is dropped.
@@ -87,7 +93,7 @@ pub const CRASH_LOOP_GAP_MAX: Span = Span::from_secs(15 * 60);
 pub const CRASH_LOOP_BUCKET: Span = Span::from_secs(60);
 /// Counters of a census per time until a device is silent. A device is silent, or has departed, up to one of them later.
 pub const CENSUS_SEEN_BUCKETS: u64 = 24;
-/// Devices that are read to tell whether a release fits any. A place that has none of them gets no finding.
+/// Devices of each place that are read to tell whether a release fits any. They are chosen by a hash of their key.
 pub const FIT_SAMPLE_ROWS: usize = 2_048;
 /// Rows of a breakdown. A larger one is refused.
 pub const BREAKDOWN_ROWS_MAX: usize = 10_000;

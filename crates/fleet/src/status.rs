@@ -1,14 +1,15 @@
 //! What the devices of each cohort and environment should run, how many do, and what needs attention.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use tidegate_eligibility::{Membership, Reason, Snapshot};
-use tidegate_model::{Catalog, CohortId, Product, Release, ReleaseId, RolloutState, Timestamp, board, environment, version_of};
+use tidegate_eligibility::{Reason, Snapshot};
+use tidegate_model::{
+    Catalog, CohortId, DeviceKey, Product, Release, ReleaseId, RolloutState, Timestamp, board, environment, version_of,
+};
 
 use crate::census::{Census, Condition, Signs};
 use crate::known::Loaded;
-use crate::limits::FIT_SAMPLE_ROWS;
+pub use crate::place_samples::Place;
 use crate::{FleetState, LastCheck};
 
 /// The devices of one product.
@@ -26,15 +27,6 @@ pub struct FleetStatus {
 
 /// Devices by their cohort and their release. Either may be unknown.
 pub type ByRelease = BTreeMap<(Option<CohortId>, Option<ReleaseId>), u64>;
-
-/// A cohort with all its boards, or one environment within it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
-    /// `None` for the devices that are in no cohort.
-    pub cohort: Option<CohortId>,
-    /// `None` for the devices that are in no environment.
-    pub environment: Option<Arc<str>>,
-}
 
 /// The devices of a place. Each is in one of the counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -108,7 +100,7 @@ impl FleetStatus {
                 row.desired.extend(desired(catalog, graph, None).map(str::to_owned));
             }
         }
-        let findings = findings(&places, snapshot, fleet_state, product, now);
+        let findings = findings(&places, census, (snapshot, fleet_state), product, now);
         Some(Self { as_of, places, releases, findings })
     }
 }
@@ -123,13 +115,6 @@ impl Devices {
             Condition::Healthy if runs_desired => &mut self.running,
             Condition::Healthy => &mut self.behind,
         }
-    }
-}
-
-impl std::fmt::Display for Place {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.cohort.as_ref().map_or("no cohort", CohortId::as_str))?;
-        self.environment.iter().try_for_each(|name| write!(f, " (env={name})"))
     }
 }
 
@@ -175,12 +160,12 @@ fn name<'c>(catalog: &'c Catalog, release: &'c Release) -> &'c str {
 
 fn findings(
     places: &BTreeMap<Place, Devices>,
-    snapshot: &Snapshot,
-    fleet_state: &FleetState,
+    census: &Census,
+    inputs: (&Snapshot, &FleetState),
     product: &Product,
     now: Timestamp,
 ) -> Vec<Finding> {
-    let (mut findings, mut sample, id) = (Vec::new(), None, &product.id);
+    let (mut findings, id) = (Vec::new(), &product.id);
     for (place, row) in places {
         let mut add = |cause, devices, message| findings.push(Finding { cause, place: place.clone(), devices, message });
         if let Some(devices) = Some(row.unhealthy).filter(|devices| *devices > 0) {
@@ -191,8 +176,7 @@ fn findings(
         if row.behind == 0 || row.running + row.updating > 0 || row.desired.is_empty() {
             continue;
         }
-        let sample = sample.get_or_insert_with(|| misfits(places, snapshot, fleet_state, product, now));
-        if let Some(Some((reason, key))) = sample.get(place) {
+        if let Some((reason, key)) = misfit(census.sample(place), inputs, product, now) {
             let versions = Vec::from_iter(row.desired.iter().map(String::as_str)).join(", ");
             let message =
                 format!("{id} {versions} in {place} fits no device: {}. Next: tidegate device get {key}", reason.meaning());
@@ -202,31 +186,27 @@ fn findings(
     findings
 }
 
-/// Repeats the checks of the first healthy devices. A place has a reason and an example if all of its own fail a requirement.
-fn misfits(
-    places: &BTreeMap<Place, Devices>,
-    snapshot: &Snapshot,
-    fleet_state: &FleetState,
+/// Repeats the checks of the healthy ones among `devices`. If all fail a requirement, returns the first and its reason.
+fn misfit<'a>(
+    devices: impl Iterator<Item = &'a DeviceKey>,
+    (snapshot, fleet_state): (&Snapshot, &FleetState),
     product: &Product,
     now: Timestamp,
-) -> BTreeMap<Place, Option<(Reason, String)>> {
+) -> Option<(Reason, &'a DeviceKey)> {
     use Reason::{IncompatibleFramework, IncompatibleFromVersion, IncompatibleHardware, IncompatibleOs};
-    let (catalog, mut found) = (snapshot.catalog(), BTreeMap::new());
-    let membership = Membership::of(catalog, product);
-    for device in Loaded::scan(catalog, fleet_state, &product.id, None).take(FIT_SAMPLE_ROWS) {
+    let (catalog, mut first) = (snapshot.catalog(), None);
+    for key in devices {
+        let device = Loaded::find(catalog, fleet_state, &product.id, key);
         let known = device.known();
-        let cohort = membership.cohort_of(known.record, &known).map(|id| board::without_board(catalog, &product.id, id).clone());
-        let own = Place { cohort, environment: known.resolved_attribute(environment::ATTRIBUTE).map(Arc::from) };
-        let place = if places.contains_key(&own) { own } else { Place { environment: None, ..own } };
-        if Signs::of(product, known.seen).condition(product, now) != Condition::Healthy || found.get(&place) == Some(&None) {
+        if Signs::of(product, known.seen).condition(product, now) != Condition::Healthy {
             continue;
         }
-        match LastCheck::of(catalog, &known).reason(snapshot, (product.id.as_str(), known.key.as_str()), now) {
+        match LastCheck::of(catalog, &known).reason(snapshot, (product.id.as_str(), key.as_str()), now) {
             reason @ (IncompatibleHardware | IncompatibleOs | IncompatibleFramework | IncompatibleFromVersion) => {
-                found.entry(place).or_insert_with(|| Some((reason, known.key.to_string())));
+                first.get_or_insert((reason, key));
             }
-            _ => drop(found.insert(place, None)), // The version fits, or something else keeps it away.
+            _ => return None, // The version fits, or something else keeps it away.
         }
     }
-    found
+    first
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_fleet::FleetState;
+use tidegate_fleet::limits::OVERDUE_INTERVALS;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
@@ -20,7 +21,7 @@ use crate::ledger::{Candidate, Ledger, Slot};
 use crate::ledgers::Ledgers;
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, GROWTH_PART_MIN, INSTALL_PERCENTILE,
-    OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SPARE_KNOWN_PART,
+    PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 

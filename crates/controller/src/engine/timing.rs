@@ -3,14 +3,14 @@
 use tidegate_fleet::FleetState;
 use tidegate_fleet::attempt::{Baseline, Moment};
 use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::limits::OVERDUE_INTERVALS;
 use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, pacing, withdrawal};
 
 use super::learned::{Learned, install_time};
 use super::pace::Pace;
 use crate::contact::Contact;
 use crate::limits::{
-    INSTALL_PERCENTILE, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE,
-    SILENT_DEADLINES_MAX,
+    INSTALL_PERCENTILE, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE, SILENT_DEADLINES_MAX,
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;

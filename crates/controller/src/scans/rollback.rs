@@ -8,15 +8,14 @@ use tidegate_fleet::Ending;
 use tidegate_fleet::LastCheck;
 use tidegate_fleet::known::Known;
 use tidegate_fleet::known_devices::DeviceFilter;
+use tidegate_fleet::limits::OVERDUE_INTERVALS;
 use tidegate_fleet::{FleetState, Seen, Software};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Product, Release, ReleaseId, Span, Timestamp, cadence, named_enum};
 
 use super::{Cursor, Inputs, Scan};
 use crate::contact::{installing_since, silence_limit};
-use crate::limits::{
-    OVERDUE_INTERVALS, ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS,
-};
+use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
 use crate::rollbacks::has_failed_since;
 
 named_enum! {

@@ -3,13 +3,13 @@
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::Attempt;
+use tidegate_fleet::limits::OVERDUE_INTERVALS;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_fleet::{FleetState, Seen};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp};
 
-use crate::contact::{Contact, silence_limit};
-use crate::limits::OVERDUE_INTERVALS;
+use crate::contact::silence_limit;
 
 /// The state of a device that has a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +104,7 @@ fn rollback_to_offer(catalog: &Catalog, seen: &Seen) -> Option<Timestamp> {
 /// The time in which a device that is online checks.
 fn lease(catalog: &Catalog, latest: &Release, seen: &Seen) -> Span {
     let expected = || catalog.products().get(&latest.product)?.body.check_interval();
-    Contact::overdue_after(seen)
+    seen.overdue_after()
         .unwrap_or_else(|| expected().unwrap_or(POLL_INTERVAL_DEFAULT).times(OVERDUE_INTERVALS))
         .plus(SIGHTING_LAG)
 }

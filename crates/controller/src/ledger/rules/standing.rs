@@ -1,8 +1,8 @@
 //! How one device counts under a gate with a sequential test.
 
-use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::Attempt;
 use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::{Ending, Seen};
 use tidegate_model::{DeviceFacts as _, late_pacing, pacing};
 
 use super::{DeviceRow, Rules};
@@ -67,7 +67,7 @@ impl Rules {
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
-        let overdue_after = row.known.seen.and_then(Contact::overdue_after).or(timing.usual_overdue_after());
+        let overdue_after = row.known.seen.and_then(Seen::overdue_after).or(timing.usual_overdue_after());
         let overdue_after = overdue_after.filter(|_| self.control.is_some() && scope != Scope::Outside);
         if let Some((since, overdue_after)) = row.attempt.and_then(Attempt::healthy_since).zip(overdue_after) {
             emit(Entry::JustUpdated, Period::until(Some(timing.loss_shows_at(since, overdue_after))));

@@ -329,6 +329,25 @@ fn a_device_is_found_by_its_key_or_else_by_its_host_name() {
     );
 }
 
+#[test]
+fn a_count_in_steps_follows_changes_and_holds_on_to_no_old_version_of_the_store() {
+    for (changes_per_step, scans) in [(1, 1), (20, 2)] {
+        let (mut runner, mut census, mut versions) = (completed(), Census::new(os()), Vec::new());
+        (0..100).for_each(|number| check(&mut runner, &format!("d{number:02}"), "0.0.0", &[], None));
+        census.advance(runner.state.catalog(), &runner.fleet_state, runner.now, u64::MAX);
+        (0..100).for_each(|number| check(&mut runner, &format!("d{number:02}"), "7.7", &[], None));
+        for step in 0..5 * scans {
+            let changed = (0..100).skip(step * changes_per_step).take(changes_per_step);
+            changed.for_each(|number| check(&mut runner, &format!("d{number:02}"), "1.0.0", &[], None));
+            versions.push(runner.store.flush(&mut runner.cluster.fleet_state));
+            census.advance(runner.state.catalog(), &runner.fleet_state, runner.now, 20);
+            assert!(versions.iter().rev().skip(1).all(|old| old.upgrade().is_none()), "{changes_per_step} {step}");
+            assert_eq!(status_of(&runner, &census).releases.values().sum::<u64>(), 100);
+        }
+        assert_eq!(status_of(&runner, &census), status(&runner), "{changes_per_step}");
+    }
+}
+
 proptest! {
     #[test]
     fn running_counters_equal_a_new_count(steps in prop::collection::vec((0..9_usize, 0..12_usize, 0..3_usize), 1..80), rows_max in 2..100_u64) {
@@ -347,7 +366,7 @@ proptest! {
                 _ => census.advance(runner.state.catalog(), &runner.fleet_state, runner.now, rows_max),
             }
         }
-        // The scan in progress is of an earlier version.
+        // The scan in progress may have missed changes.
         for _ in 0..2 {
             census.advance(runner.state.catalog(), &runner.fleet_state, runner.now, 1_000);
         }

@@ -1,8 +1,11 @@
 //! Running counters of a product's devices: by where they are, what they run and how they are doing.
 //!
-//! A device's cohort depends on the catalog, so each node derives the counters itself, outside the event log. They are always exact for
-//! one version of the catalog and the fleet state. A later version costs a lookup for each device that has changed. If the rules or most
-//! devices have changed, one version is scanned in steps, and the previous counters stay available meanwhile.
+//! A device's cohort depends on the catalog, so each node derives the counters itself, outside the event log. A new version of the catalog
+//! and the fleet state costs a lookup for each device that has changed. If the rules or too many devices have changed, all are scanned in
+//! steps, and the previous counters stay available meanwhile.
+//!
+//! The store keeps every row that an old version of the fleet state may read. So each step reads the current version, and corrects the
+//! devices before it. If those change too fast, it counts each device as it was at its own step, and another scan follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -68,20 +71,34 @@ pub struct Group {
 pub struct Census {
     product: ProductId,
     complete: Option<Counts>,
-    /// The scan in progress, and its next device.
-    scan: Option<(Counts, Option<DeviceKey>)>,
+    scan: Option<Scan>,
 }
 
-/// Counters, and what they were counted from.
+#[derive(Clone)]
+struct Scan {
+    /// Of the devices before `next`.
+    counts: Counts,
+    next: DeviceKey,
+    rows_read: u64,
+    percent: u64,
+}
+
 #[derive(Clone)]
 struct Counts {
-    catalog: Catalog,
-    fleet_state: FleetState,
+    /// The version for which they are exact; `None` if they cannot follow changes.
+    inputs: Option<Inputs>,
+    /// No device is counted as it was before this time.
     as_of: Timestamp,
-    environments: Arc<BTreeSet<Arc<str>>>,
     groups: OrdMap<Group, u64>,
     samples: PlaceSamples,
-    rows_read: u64,
+}
+
+/// One version of what devices are counted from.
+#[derive(Clone)]
+struct Inputs {
+    catalog: Catalog,
+    fleet_state: FleetState,
+    environments: Arc<BTreeSet<Arc<str>>>,
 }
 
 /// After how long a device of a product counts as silent.
@@ -135,31 +152,37 @@ impl Census {
         Self { product, complete: None, scan: None }
     }
 
-    /// Works towards the counters of these inputs, and reads about `rows_max` rows at most. It scans if the changes would take more.
+    /// Works towards the counters of these inputs. It reads about `rows_max` rows for changes, and as many for a scan.
     pub fn advance(&mut self, catalog: &Catalog, fleet_state: &FleetState, now: Timestamp, rows_max: u64) {
-        if self.scan.is_none() && !self.catch_up(catalog, fleet_state, now, rows_max) {
-            self.scan = Some((self.begin(catalog, fleet_state, now), None));
+        if self.scan.is_none() && self.catch_up(catalog, fleet_state, now, rows_max) {
+            return;
         }
-        let Some((mut counts, first)) = self.scan.take() else { return };
-        match counts.scan(&self.product, first, rows_max) {
-            Some(next) => self.scan = Some((counts, Some(next))),
-            None => self.complete = Some(counts),
-        }
+        let inputs = self.inputs(catalog, fleet_state);
+        self.complete.iter_mut().for_each(|counts| counts.inputs = None);
+        let (mut counts, first, rows_read) = match self.scan.take() {
+            Some(Scan { mut counts, next, rows_read, .. }) => {
+                if !counts.follow(inputs.clone(), &self.product, Some(&next), now, rows_max) {
+                    counts.inputs = None;
+                }
+                (counts, Some(next), rows_read)
+            }
+            None => {
+                let (groups, samples) = Default::default();
+                (Counts { inputs: Some(inputs.clone()), as_of: now, groups, samples }, None, 0)
+            }
+        };
+        let mut devices = Loaded::scan(catalog, fleet_state, &self.product, first);
+        counts.add(&inputs, &self.product, devices.by_ref().take(usize::try_from(rows_max).unwrap_or(usize::MAX)), 1);
+        let Some(next) = devices.next().map(|device| device.key) else { return self.complete = Some(counts) };
+        let rows_read = rows_read.saturating_add(rows_max);
+        let percent = (rows_read * 100 / fleet_state.usage(&self.product).devices.max(1)).min(99);
+        self.scan = Some(Scan { counts, next, rows_read, percent });
     }
 
     /// Counts the devices that have changed, unless a scan would be cheaper or that takes more than `rows_max`. Returns whether it has.
     pub fn catch_up(&mut self, catalog: &Catalog, fleet_state: &FleetState, now: Timestamp, rows_max: u64) -> bool {
-        let Some(old) = &self.complete else { return false };
-        let mut new = Counts { groups: old.groups.clone(), ..self.begin(catalog, fleet_state, now) };
-        let Some(changed) = old.changes(&new, &self.product, rows_max) else { return false };
-        let (mut deltas, mut samples) = (BTreeMap::new(), old.samples.clone());
-        for (counts, delta) in [(old, -1), (&new, 1)].into_iter().filter(|_| !changed.is_empty()) {
-            let devices = changed.iter().map(|key| Loaded::find(&counts.catalog, &counts.fleet_state, &self.product, key));
-            counts.tally(&self.product, devices, delta, (&mut deltas, &mut samples));
-        }
-        new.add(deltas);
-        self.complete = Some(Counts { samples, ..new });
-        true
+        let inputs = self.complete.as_ref().is_some_and(|it| it.inputs.is_some()).then(|| self.inputs(catalog, fleet_state));
+        self.complete.as_mut().zip(inputs).is_some_and(|(counts, new)| counts.follow(new, &self.product, None, now, rows_max))
     }
 
     /// The last complete counters, and the time of which they are; `None` before the first.
@@ -174,33 +197,25 @@ impl Census {
 
     /// How much of the scan in progress is done; `None` if there is none.
     pub fn scanned_percent(&self) -> Option<u64> {
-        let (counts, _) = self.scan.as_ref()?;
-        Some((counts.rows_read * 100 / counts.fleet_state.usage(&self.product).devices.max(1)).min(99))
+        self.scan.as_ref().map(|scan| scan.percent)
     }
 
-    fn begin(&self, catalog: &Catalog, fleet_state: &FleetState, now: Timestamp) -> Counts {
+    fn inputs(&self, catalog: &Catalog, fleet_state: &FleetState) -> Inputs {
         let is_same =
-            |old: &&Counts| old.catalog.cohorts().ptr_eq(catalog.cohorts()) && old.catalog.policies().ptr_eq(catalog.policies());
-        let known = self.complete.as_ref().filter(is_same).map(|old| Arc::clone(&old.environments));
-        let environments = known.unwrap_or_else(|| Arc::new(environments(catalog, &self.product)));
-        Counts {
-            catalog: catalog.clone(),
-            fleet_state: fleet_state.clone(),
-            as_of: now,
-            environments,
-            groups: OrdMap::new(),
-            samples: PlaceSamples::default(),
-            rows_read: 0,
-        }
+            |old: &&Inputs| old.catalog.cohorts().ptr_eq(catalog.cohorts()) && old.catalog.policies().ptr_eq(catalog.policies());
+        let known = self.complete.as_ref().and_then(|counts| counts.inputs.as_ref()).filter(is_same);
+        let environments =
+            known.map_or_else(|| Arc::new(environments(catalog, &self.product)), |old| Arc::clone(&old.environments));
+        Inputs { catalog: catalog.clone(), fleet_state: fleet_state.clone(), environments }
     }
 }
 
-impl Counts {
+impl Inputs {
     /// The devices that differ in `new`; `None` if all may, or if they are too many.
     fn changes(&self, new: &Self, product: &ProductId, rows_max: u64) -> Option<BTreeSet<DeviceKey>> {
-        let [before, after] = [self, new].map(|counts| {
-            let product = &counts.catalog.products().get(product)?.body;
-            Some((Membership::of(&counts.catalog, product), silent_after(product), &counts.environments))
+        let [before, after] = [self, new].map(|inputs| {
+            let product = &inputs.catalog.products().get(product)?.body;
+            Some((Membership::of(&inputs.catalog, product), silent_after(product), &inputs.environments))
         });
         (before == after).then_some(())?;
         // Each is read in both versions.
@@ -210,54 +225,46 @@ impl Counts {
         changed.extend(records.into_iter().filter(|(of, _)| of == product).map(|(_, key)| key));
         (changed.len() <= devices_max).then_some(changed)
     }
+}
 
-    /// Counts `rows_max` devices from `first` on, and returns the next one.
-    fn scan(&mut self, product: &ProductId, first: Option<DeviceKey>, rows_max: u64) -> Option<DeviceKey> {
-        let (mut devices, mut deltas) = (Loaded::scan(&self.catalog, &self.fleet_state, product, first), BTreeMap::new());
-        let (mut samples, rows) = (std::mem::take(&mut self.samples), usize::try_from(rows_max).unwrap_or(usize::MAX));
-        self.tally(product, devices.by_ref().take(rows), 1, (&mut deltas, &mut samples));
-        let next = devices.next().map(|device| device.key);
-        drop(devices);
-        self.add(deltas);
-        self.samples = samples;
-        self.rows_read = self.rows_read.saturating_add(rows_max);
-        next
+impl Counts {
+    /// Recounts the changed devices before `end`. Returns false, and changes nothing, if they are unknown or too many.
+    fn follow(&mut self, new: Inputs, product: &ProductId, end: Option<&DeviceKey>, now: Timestamp, rows_max: u64) -> bool {
+        let Some(mut changed) = self.inputs.as_ref().and_then(|old| old.changes(&new, product, rows_max)) else { return false };
+        changed.retain(|key| end.is_none_or(|end| key < end));
+        let old = self.inputs.take();
+        for (inputs, delta) in old.iter().map(|old| (old, -1)).chain([(&new, 1)]).filter(|_| !changed.is_empty()) {
+            let devices = changed.iter().map(|key| Loaded::find(&inputs.catalog, &inputs.fleet_state, product, key));
+            self.add(inputs, product, devices, delta);
+        }
+        (self.inputs, self.as_of) = (Some(new), now);
+        true
     }
 
-    fn tally<'a>(
-        &self,
-        product: &ProductId,
-        devices: impl Iterator<Item = Loaded<'a>>,
-        delta: i64,
-        (deltas, samples): (&mut BTreeMap<Group, i64>, &mut PlaceSamples),
-    ) {
-        let Some(product) = self.catalog.products().get(product).map(|stored| &stored.body) else { return };
-        let membership = Membership::of(&self.catalog, product);
+    fn add<'a>(&mut self, inputs: &Inputs, product: &ProductId, devices: impl Iterator<Item = Loaded<'a>>, delta: i64) {
+        let Some(product) = inputs.catalog.products().get(product).map(|stored| &stored.body) else { return };
+        let (membership, mut deltas) = (Membership::of(&inputs.catalog, product), BTreeMap::<Group, i64>::new());
         for device in devices {
             let known = device.known();
-            if is_in_service(&known) {
-                let group = Group {
-                    cohort: membership.cohort_of(known.record, &known).cloned(),
-                    environment: known
-                        .resolved_attribute(environment::ATTRIBUTE)
-                        .and_then(|name| self.environments.get(name))
-                        .cloned(),
-                    runs: known.seen.and_then(|seen| seen.runs.clone()),
-                    signs: Signs::of(product, known.seen),
-                };
-                let place = group.place(&self.catalog, &product.id);
-                if delta > 0 {
-                    samples.insert(place, known.key)
-                } else {
-                    samples.remove(&place, known.key)
-                }
-                *deltas.entry(group).or_default() += delta;
+            if !is_in_service(&known) {
+                continue;
             }
+            let environment = known.resolved_attribute(environment::ATTRIBUTE).and_then(|name| inputs.environments.get(name));
+            let group = Group {
+                cohort: membership.cohort_of(known.record, &known).cloned(),
+                environment: environment.cloned(),
+                runs: known.seen.and_then(|seen| seen.runs.clone()),
+                signs: Signs::of(product, known.seen),
+            };
+            let place = group.place(&inputs.catalog, &product.id);
+            if delta > 0 {
+                self.samples.insert(place, known.key);
+            } else {
+                self.samples.remove(&place, known.key);
+            }
+            *deltas.entry(group).or_default() += delta;
         }
-    }
-
-    fn add(&mut self, deltas: BTreeMap<Group, i64>) {
-        for (group, delta) in deltas.into_iter().filter(|(_, delta)| *delta != 0) {
+        for (group, delta) in deltas {
             match self.groups.get(&group).copied().unwrap_or_default().saturating_add_signed(delta) {
                 0 => self.groups.remove(&group),
                 devices => self.groups.insert(group, devices),

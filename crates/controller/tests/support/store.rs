@@ -1,6 +1,6 @@
 //! A store for the rows of the evidence, in memory.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use imbl::OrdMap;
 use tidegate_fleet::FleetState;
@@ -27,8 +27,8 @@ fn put<K: Ord + Clone, V: Clone>(rows: &mut OrdMap<(TableId, K), V>, table: Tabl
 }
 
 impl Store {
-    /// Moves the rows of `fleet_state` here.
-    pub fn flush(&mut self, fleet_state: &mut FleetState) {
+    /// Moves the rows of `fleet_state` here, and returns the version that it reads them from.
+    pub fn flush(&mut self, fleet_state: &mut FleetState) -> Weak<Self> {
         for row in fleet_state.unstored() {
             match row {
                 UnstoredRow::Id(table, id, day) => put(&mut self.ids, table, id, day),
@@ -38,7 +38,9 @@ impl Store {
                 UnstoredRow::Index(table, key, value) => put(&mut self.index, table, key, value),
             }
         }
-        fleet_state.set_stored(Arc::new(self.clone()));
+        let version = Arc::new(self.clone());
+        fleet_state.set_stored(version.clone());
+        Arc::downgrade(&version)
     }
 
     /// The evidence that a restart finds after [`Self::flush`].

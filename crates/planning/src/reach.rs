@@ -50,7 +50,7 @@ impl Reach {
             // Its stages no longer apply, and its devices are not counted.
             let summary = match release.rollout.was_completed {
                 true => {
-                    "offered to the devices that are rolled back to it, or need it on their way to a later release".to_owned()
+                    "offered to devices that are rolled back to it, and to earlier versions that get no later release".to_owned()
                 }
                 false => format!("offered at once to all devices on the path to {next}, regardless of its policy"),
             };

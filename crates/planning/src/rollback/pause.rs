@@ -1,6 +1,6 @@
 //! Decides what a pause stops.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::copies;
 use tidegate_machine::environments;
@@ -59,9 +59,9 @@ impl Pause<'_> {
         let targets = cohorts::targets(catalog).filter(is_meant).chain(named);
         let targets = targets.filter(|it| is_promotable(it) && !self.releases.contains(it));
         let in_effect = BTreeSet::from_iter(targets.map(|it| cohorts::flags(catalog, it)));
-        let possible = BTreeSet::from_iter(self.ways_back.iter().map(|it| cohorts::flags(catalog, it)));
-        let possible = possible.difference(&in_effect).map(|flags| {
-            format!("the version that a rollback can lead to stays on offer; to stop that too: tidegate pause {flags}")
+        let possible = BTreeMap::from_iter(self.ways_back.iter().map(|it| (cohorts::flags(catalog, it), &it.id)));
+        let possible = possible.into_iter().filter(|(flags, _)| !in_effect.contains(flags)).map(|(flags, id)| {
+            format!("{id} stays on offer, because a rollback can lead to it; to stop that release too: tidegate pause {flags}")
         });
         let continuing =
             in_effect.iter().map(|flags| format!("a rollback is still in effect; to interrupt it: tidegate pause {flags}"));

@@ -13,7 +13,9 @@ use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{Bundle, Cohort, Exposure, Ppm, Requirement, Span, Spec, Stage, Verb};
 
 use crate::rollback::{progress, roll_back};
-use crate::support::{HOUR, PUBLISH, Runner, bundle, cohort, device, key, of_env, os, release, release_id, stage, staged, texts};
+use crate::support::{
+    HOUR, PUBLISH, Runner, SUPERSEDE, bundle, cohort, device, key, of_env, os, release, release_id, stage, staged, texts,
+};
 
 fn snapshot(runner: &Runner) -> Snapshot {
     Snapshot::of(runner.state.catalog(), Stamp { config_version: runner.state.config_version(), epoch: 1, applied_index: 1 })
@@ -210,6 +212,28 @@ fn each_environment_has_its_own_desired_version_and_counts() {
     assert_eq!(findings(&runner), []);
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert!(rows(&runner)[1].starts_with(r#"stable (env=test) {"1.0.0"}"#), "{:?}", rows(&runner));
+}
+
+fn desired(runner: &Runner) -> String {
+    status(runner).places.into_values().flat_map(|place| place.desired).collect()
+}
+
+#[test]
+fn the_desired_version_after_a_rollback_is_its_target_also_if_that_was_superseded() {
+    let mut runner = completed();
+    runner.act("r1", Verb::Pause).act("r2", SUPERSEDE);
+    roll_back(&mut runner, "r2", Some("r1"), true).unwrap();
+    assert_eq!(desired(&runner), "1.0.0");
+}
+
+#[test]
+fn a_version_that_a_rollback_has_skipped_is_desired_once_it_is_resumed() {
+    let mut runner = completed();
+    runner.act("r2", PUBLISH).act_because("r2", Verb::Complete, "test").act("r1", Verb::Pause);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    assert_eq!((desired(&runner), runner.decision("d1", &[]).ends_with("r1")), ("0.0.0".to_owned(), false));
+    runner.act("r1", Verb::Resume { acknowledge: false });
+    assert_eq!((desired(&runner), runner.decision("d1", &[]).ends_with("r1")), ("1.0.0".to_owned(), true));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{Reason, Snapshot};
 use tidegate_model::{
     Catalog, CohortId, DeviceKey, Product, Release, ReleaseId, RolloutState, Timestamp, board, environment, version_of,
@@ -147,11 +148,20 @@ fn desired<'c>(catalog: &'c Catalog, graph: &[&'c Release], environment: Option<
             || stages.any(|stage| stage.selector.attributes.get(environment::ATTRIBUTE).is_none_or(admits))
     };
     let is_live = |release: &Release| release.rollout.state != RolloutState::RolledBack && !release.disabled && !release.dead_end;
-    let chosen = graph.iter().filter(|release| is_for_it(release)).find_map(|release| {
-        let target = release.rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id));
-        Some(target.map_or(*release, |stored| &stored.body)).filter(|it| is_live(it))
-    });
-    chosen.map(|release| name(catalog, release))
+    let mut way_back = None;
+    for release in graph {
+        let is_way_back = way_back == Some(&release.id);
+        if !is_way_back && !is_for_it(release) {
+            continue;
+        }
+        // Devices that go back update again to a release in between, unless that is paused.
+        let is_skipped = way_back.is_some() && !is_way_back && release.rollout.state == RolloutState::Paused;
+        if is_live(release) && !is_skipped || is_way_back && can_revert_to(catalog, release) {
+            return Some(name(catalog, release));
+        }
+        way_back = way_back.filter(|_| !is_way_back).or(release.rollout.revert_to.as_ref());
+    }
+    None
 }
 
 fn name<'c>(catalog: &'c Catalog, release: &'c Release) -> &'c str {

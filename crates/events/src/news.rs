@@ -77,7 +77,7 @@ impl<'a> NewsFilter<'a> {
             // An edge can deliver a check after the device has made a later one elsewhere. Then only its offer or its outcome matters.
             Some((at, facts)) if own.is_some() && own < at => {
                 (inferred.is_some() || sighting.offered.is_some()).then_some(())?;
-                self.fleet_state.supersede(sighting, &facts);
+                self.fleet_state.reduce_to_offer(sighting, &facts);
                 (at, facts)
             }
             latest => (latest.and_then(|(at, _)| at).max(own), SeenFacts::of(sighting)),

@@ -13,7 +13,7 @@ use crate::{FleetState, Seen};
 
 impl FleetState {
     /// Reduces a check to its offer and its metrics, because the device has reported `newer` facts in a later one.
-    pub fn supersede(&self, sighting: &mut Sighting, newer: &SeenFacts) {
+    pub fn reduce_to_offer(&self, sighting: &mut Sighting, newer: &SeenFacts) {
         let (seen, checked_at) = (self.device(&sighting.product, &sighting.device), sighting.timing.map(|check| check.at));
         // One that predates an installation names only the release that the device has updated from.
         if !seen.is_some_and(|seen| self.predates_installation(&seen, sighting, checked_at)) {

@@ -9,9 +9,9 @@ use tidegate_fleet::bucket::end_of;
 use tidegate_fleet::facts::SeenFacts;
 use tidegate_fleet::limits::SIGHTING_LAG;
 use tidegate_fleet::tables::Phase;
-use tidegate_fleet::{FleetState, Seen};
+use tidegate_fleet::{FleetState, Seen, next_logged_wait};
 use tidegate_model::{
-    Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, cadence, continuous, waitlist, withdrawal,
+    Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, Updater, cadence, continuous, waitlist, withdrawal,
 };
 
 use crate::limits::{
@@ -32,6 +32,8 @@ pub(crate) struct Contact {
     pub(crate) runs_release: bool,
     /// Since when it does, if no check has been logged since.
     pub(crate) unchecked_since: Option<Timestamp>,
+    /// Whether it is a hawkBit or Mender device.
+    pub(crate) uses_actions: bool,
 }
 
 impl Contact {
@@ -43,6 +45,7 @@ impl Contact {
             overdue_after: seen.and_then(Seen::overdue_after),
             runs_release: running.is_some(),
             unchecked_since: running.and_then(Seen::unchecked_since),
+            uses_actions: matches!(seen.and_then(|seen| seen.report.as_ref()?.updater), Some(Updater::Ddi | Updater::Mender)),
         }
     }
 }
@@ -191,13 +194,6 @@ fn awaits_control(fleet_state: &FleetState, catalog: &Catalog, device: &DeviceKe
     let watched = watched.filter(|release| waitlist::is_watched(catalog, release));
     let intervals = watched.filter_map(|it| cadence::control_interval(it, &catalog.policies().get(&it.id)?.body));
     Some(checks.last_at.plus(intervals.min()?))
-}
-
-/// From when the next check of a device is logged that has waited `since` its offer or report. It may wait for days, so that happens
-/// ever more rarely.
-pub(crate) fn next_logged_wait(deadline: Span, since: Timestamp, last_at: Option<Timestamp>) -> Timestamp {
-    let last_at = last_at.map_or(since, |at| at.max(since));
-    last_at.plus(Span::from_millis(deadline.max(last_at.since(since)).as_millis() / 2))
 }
 
 /// The last report of an installation that may still finish. A device that was seen long after it has given up.

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use imbl::ordmap::DiffItem;
 use tidegate_fleet::FleetState;
 use tidegate_fleet::attempt::Attempt;
-use tidegate_fleet::limits::STRIKES_MAX;
 use tidegate_machine::failure_holds;
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
@@ -139,7 +138,7 @@ fn has_succeeded(fleet_state: &FleetState, release: &Release, device: &DeviceKey
     outcomes.max_by_key(|last| last.ingested.arrival).is_some_and(|last| !last.ending.is_failure())
 }
 
-fn retry_of(catalog: &Catalog, product: &ProductId) -> Option<Retry> {
+pub(crate) fn retry_of(catalog: &Catalog, product: &ProductId) -> Option<Retry> {
     catalog.products().get(product)?.body.retry
 }
 
@@ -150,7 +149,7 @@ fn after_rollback(catalog: &Catalog, key: &(ProductId, BundleId, DeviceKey)) -> 
     is_known.then_some(Failure { product, bundle, device, cause: FailureCause::RolledBack, until: None })
 }
 
-/// Without the product's `retry`, [`STRIKES_MAX`] failed installations are final. With it, every `limit` of them start a wait.
+/// Without the product's `retry`, [`Attempt::strikes_max`] failed installations are final. With it, every `limit` of them start a wait.
 ///
 /// A device that a failure has left broken does not retry by itself. One is enough then, so that its end tells the device to retry.
 fn after_failures(
@@ -162,8 +161,7 @@ fn after_failures(
     let (product, bundle) = (release.product.clone(), release.bundle.clone());
     let seen = fleet_state.device(&product, device)?;
     let is_broken = attempt.strikes() > 0 && seen.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
-    // hawkBit and Mender devices get no second action, unless they have lost a successful update: they may have been reflashed.
-    let strikes_max = if attempt.lifetime().is_none() && fleet_state.uses_ddi(&product, device) { 1 } else { STRIKES_MAX };
+    let strikes_max = attempt.strikes_max(fleet_state.uses_ddi(&product, device));
     let until = match retry_of(catalog, &product) {
         Some(retry) => {
             let limit = if is_broken { 1 } else { usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1) };

@@ -262,9 +262,7 @@ impl DeviceReports<'_> {
         let release = rollout.release();
         let attempt = |key: &DeviceKey| self.fleet_state.attempt(&release.id, key);
         for (_, reported) in self.fleet_state.new_codes(&release.id).filter(|(_, code)| !code.is_acknowledged(rules.baseline())) {
-            let reporters = reported
-                .reporters_in(release.rollout.stage_index)
-                .filter(|key| attempt(key).is_none_or(|attempt| !attempt.blames_only_downloads()));
+            let reporters = reported.reporters_in(release.rollout.stage_index);
             let reporters: Vec<_> =
                 reporters.map(|key| Loaded::find(self.catalog, self.fleet_state, &release.product, key)).collect();
             let reporters = reporters.iter().map(Loaded::known);

@@ -302,6 +302,30 @@ fn one_failure_is_final_for_a_hawkbit_device_unless_it_had_succeeded() {
 }
 
 #[test]
+fn the_gate_waits_only_for_a_retry_that_the_device_will_be_offered() {
+    use tidegate_model::Updater::{Ddi, Mender};
+    let (plain, retrying) = (crate::support::product(), retrying(3, 24));
+    for (updater, product, may_retry) in
+        [(None, &plain, true), (Some(Ddi), &plain, false), (Some(Mender), &plain, false), (Some(Ddi), &retrying, true)]
+    {
+        let mut runner = Runner::with(crate::sequential::built_in());
+        runner.apply(vec![Spec::Product(product.clone())]).record(&tidegate_fleet::Sighting {
+            product: crate::support::os(),
+            device: crate::support::key("d1"),
+            attributes: Default::default(),
+            tags: Default::default(),
+            report: Some(tidegate_fleet::Report { release: "r0".to_owned(), updater, ..Default::default() }),
+            runs: Some(crate::support::release_id("r0")),
+            offered: Some(crate::support::release_id("r1")),
+            timing: None,
+        });
+        runner.settle();
+        let explained = format!("{:?}", runner.reported(1..2, "r1", Failed).explain("r1"));
+        assert_eq!(explained.contains("may retry"), may_retry, "{updater:?}: {explained}");
+    }
+}
+
+#[test]
 fn the_holds_of_earlier_cluster_versions_become_failures() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     let (bundle, os) = (runner.release("r1").bundle.clone(), crate::support::os());

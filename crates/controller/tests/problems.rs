@@ -140,6 +140,8 @@ fn g_75_new_evidence_begins_with_nothing_known() {
 fn a_failed_download_is_no_new_problem() {
     let mut runner = Runner::with(canary("r1", watching()));
     runner.sees(0..4, &[]).reports(0, "r1", Failed, "DOWNLOAD_FAILED").reports(0, "r1", Succeeded, "");
+    // Nor does it become one when the same device fails with a known code.
+    runner.notes(2, "r0", Failed, "wifi").reports(2, "r1", Failed, "DOWNLOAD_FAILED").reports(2, "r1", Failed, "wifi");
     assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Active);
     runner.reports(1, "r1", Failed, "modem").expect("r1", "Paused canary - NEW_PROBLEM");
 }

@@ -206,6 +206,12 @@ impl Attempt {
         BTreeSet::from_iter(failures.filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at)).len()
     }
 
+    /// The strikes after which it has failed for good. A hawkBit or Mender device gets no second action, unless it has lost a successful
+    /// update: it may have been reflashed.
+    pub fn strikes_max(&self, uses_actions: bool) -> usize {
+        if uses_actions && self.lifetime().is_none() { 1 } else { limits::STRIKES_MAX }
+    }
+
     /// Whether its last outcome is a failed download, and no installation has failed before it.
     pub fn has_only_failed_to_download(&self) -> bool {
         self.has_failed() && self.strikes() == 0
@@ -214,11 +220,6 @@ impl Attempt {
     /// Whether the totals of its release leave it out.
     pub(crate) fn counts_as_failed_download(&self) -> bool {
         self.has_only_failed_to_download() && !self.is_crashing()
-    }
-
-    /// Whether it has failed, and only ever to download. It may have succeeded since.
-    pub fn blames_only_downloads(&self) -> bool {
-        !self.failures.is_empty() && self.failed_installations().is_empty()
     }
 
     /// The ingestion times of its failures, without those of downloads. If it has any of those, also without the failures that are too old

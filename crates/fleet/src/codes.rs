@@ -18,7 +18,7 @@ pub struct Reports {
     pub count: u64,
     /// The first ingestion, whether or not a stage was open.
     pub first: Moment,
-    /// Reporting devices, by open stage.
+    /// The devices that failed to install with it, by open stage.
     pub reporters: OrdMap<u32, OrdSet<DeviceKey>>,
 }
 

@@ -69,6 +69,7 @@ pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, know
 pub use last_check::LastCheck;
 pub use metrics::{MetricSeries, Metrics, Sample};
 pub use names::find_devices;
+pub use overdue::next_logged_wait;
 pub use register_row::Register;
 pub use registers::{Written, register_owner};
 pub use removal::Finished;

@@ -373,10 +373,12 @@ impl FleetState {
         let new = || ReleaseAttempts::new(event.product.clone(), about.bundle.clone(), self.tables.create());
         let attempts = self.by_release.entry(about.release.clone()).or_insert_with(new);
         let moment = Moment { at, arrival: self.arrivals };
+        // No gate counts the code of a failed download.
+        let gated = about.stage.filter(|_| !event.is_download_error(attempt.is_installing()));
         attempt.ingest(event, moment, about.stage);
         let has_code = event.kind.ending().is_some_and(crate::event::Ending::is_failure) && !event.code.is_empty();
         if has_code && (attempts.codes.contains_key(&event.code) || attempts.codes.len() < limits::CODES_MAX) {
-            attempts.codes.entry(event.code.clone()).or_insert_with(|| Reports::new(moment)).ingest(&event.device, about.stage);
+            attempts.codes.entry(event.code.clone()).or_insert_with(|| Reports::new(moment)).ingest(&event.device, gated);
         }
         self.put_attempt((&about.release, &event.device), old.as_deref(), Some(attempt), Some(seen));
     }

@@ -28,7 +28,7 @@ pub(crate) enum Standing {
     Missing,
     /// It first crashed soon after its update, or its crashes recur, and it is not in a crash loop.
     Crashed { is_once: bool },
-    /// It has failed twice, has not recovered from a failure, or crashes repeatedly.
+    /// It has no attempt left, has not recovered from a failure, or crashes repeatedly.
     Failed,
     /// It began installing, and has been silent for the deadline.
     Silent,

@@ -1,14 +1,14 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_fleet::Ending;
 use tidegate_fleet::attempt::{Attempt, Outcome};
 use tidegate_fleet::bucket::end_of;
-use tidegate_fleet::limits::{SIGHTING_LAG, STRIKES_MAX};
+use tidegate_fleet::limits::SIGHTING_LAG;
+use tidegate_fleet::{Ending, next_logged_wait};
 use tidegate_model::{Span, Timestamp, cadence};
 
 use super::standing::{Proof, Stall, Standing};
 use super::timing::Timing;
-use crate::contact::{Contact, next_logged_wait};
+use crate::contact::Contact;
 use crate::limits::{LOST_AFTER_DEADLINES, PRESENCE_LAG};
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
@@ -157,7 +157,7 @@ impl Timing {
             return always(Standing::RolledBack);
         }
         let strikes = attempt.strikes();
-        if strikes >= STRIKES_MAX {
+        if strikes >= attempt.strikes_max(contact.uses_actions && !self.has_product_retry) {
             return always(Standing::Failed);
         }
         let is_late = attempt.began_at.is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));

@@ -9,6 +9,7 @@ use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timest
 use super::learned::{Learned, install_time};
 use super::pace::Pace;
 use crate::contact::Contact;
+use crate::device_failures::retry_of;
 use crate::limits::{
     INSTALL_PERCENTILE, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE, SILENT_DEADLINES_MAX,
 };
@@ -43,6 +44,8 @@ pub(crate) struct Timing {
     pub(super) silence: Option<Span>,
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
     pub(crate) retry: Option<Span>,
+    /// Whether the product sets `retry`, so that no first failure is final.
+    pub(super) has_product_retry: bool,
     pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
     /// Since when checks after the soak are logged: the opening of the stage, or the rollback of a completed release.
     pub(super) logged_since: Option<Timestamp>,
@@ -81,6 +84,7 @@ impl Timing {
             rolled_back_at: withdrawal::rollback_since(rollout),
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
+            has_product_retry: retry_of(catalog, &view.release().product).is_some(),
             acknowledged: rollout.acknowledged_at.map(|at| (at, fleet_state.baseline(&view.release().id, at))),
             continued_at: rollout
                 .stage_opened_at

@@ -114,7 +114,9 @@ impl Selection {
             return Err(Invalid::new("product", product.as_str(), "has no published release"));
         }
         found.retain(|release| cohort.as_ref().is_none_or(|cohort| release.cohort == *cohort));
-        found.retain(|release| self.version.as_ref().map_or(release.next.is_none(), |text| is_named(catalog, release, text)));
+        let environment = self.environment_in(catalog, found.iter().copied());
+        let is_latest = |release| is_latest(catalog, release, environment);
+        found.retain(|release| self.version.as_ref().map_or_else(|| is_latest(release), |text| is_named(catalog, release, text)));
         // Whatever stops a release stops its copies too.
         let copies: BTreeSet<ReleaseId> = found.iter().flat_map(|it| tidegate_eligibility::copies(catalog, &it.id)).collect();
         found.retain(|release| !copies.contains(&release.id));
@@ -126,6 +128,11 @@ impl Selection {
             (true, Some(version)) => Err(Invalid::new("version", version, "is no published release there")),
             (true, None) => Err(Invalid::new("cohort", cohort.as_ref().map_or("", CohortId::as_str), "has no published release")),
         }
+    }
+
+    /// Its environment, unless none of these releases is for that.
+    fn environment_in<'c>(&self, catalog: &Catalog, mut all: impl Iterator<Item = &'c Release>) -> Option<&str> {
+        self.environment.as_deref().filter(|name| all.any(|it| is_for(catalog, it, name)))
     }
 
     fn cohort_of_environment(&self, catalog: &Catalog) -> Option<CohortId> {
@@ -265,6 +272,16 @@ pub fn add_target_command(catalog: &Catalog, release: &Release) -> Option<String
 fn is_completed_elsewhere(catalog: &Catalog, release: &Release) -> bool {
     let mut others = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort != release.cohort);
     others.any(|it| it.bundle == release.bundle && it.rollout.state == RolloutState::Completed)
+}
+
+/// Whether a release is the latest of its cohort, or of those that are for one environment.
+fn is_latest(catalog: &Catalog, release: &Release, environment: Option<&str>) -> bool {
+    let Some(name) = environment else { return release.next.is_none() };
+    !successors(catalog, release).any(|later| is_for(catalog, later, name)) && is_for(catalog, release, name)
+}
+
+fn is_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {
+    environments::of_release(catalog, release).is_none_or(|own| own.contains(environment))
 }
 
 fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {

@@ -81,7 +81,9 @@ impl Selection {
                 split(&it.body).map_or_else(|| !has_own && is_only_for(catalog, &it.body, &name), |(_, own)| own == name)
             });
         }
-        let latest = found.iter().filter(|it| it.body.next.is_none());
+        let environment = self.environment_in(catalog, found.iter().map(|it| &it.body));
+        let is_latest = |release: &Release| super::is_latest(catalog, release, environment);
+        let latest = found.iter().filter(|it| is_latest(&it.body));
         let latest = latest.filter_map(|it| Some((version_of(catalog, &it.body)?.as_str(), it.created)));
         let first = graph::first_created(catalog, &found);
         let newest = latest.clone().map(|(version, _)| version).max_by_key(|version| first.get(version));
@@ -107,7 +109,7 @@ impl Selection {
                 format!("has {version} as its newest version, but {last_added} was deployed last: choose one with --version");
             return Err(Invalid::new("product", self.product.as_str(), rule));
         }
-        let lags = |it: &Release| self.version.is_none() && it.next.is_none() && Some(it.rollout.state) == lagging;
+        let lags = |it: &Release| self.version.is_none() && Some(it.rollout.state) == lagging && is_latest(it);
         let named: Vec<_> = found.iter().map(|it| &it.body).filter(|it| is_named(catalog, it, version) || lags(it)).collect();
         named.iter().try_for_each(|release| self.require_own_environment(catalog, release))?;
         if named.is_empty() {

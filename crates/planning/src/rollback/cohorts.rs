@@ -57,7 +57,7 @@ impl Selection {
                     return Ok(paused);
                 }
                 let names = abridged(paused.iter().map(|it| format!("{} in cohort {}", it.id, it.cohort)), NAMED_MAX);
-                let rule = format!("has several paused releases ({names}): choose with --cohort or --version");
+                let rule = format!("has several paused releases ({names}): choose with --env, --cohort or --version");
                 Err(Invalid::new("product", self.product.as_str(), rule))
             }
             found => Ok(found.unambiguous()?.into_iter().map(or_target).collect()),

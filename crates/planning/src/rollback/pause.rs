@@ -100,10 +100,9 @@ impl Selection {
         let cohort = self.cohort.clone().or_else(|| self.cohort_of_environment(catalog));
         let is_in_scope = move |it: &&Release| {
             let parent = board::without_board(catalog, &it.product, &it.cohort);
-            let is_for = |name: &String| environments::of_release(catalog, it).is_none_or(|own| own.contains(name));
             cohort.iter().all(|cohort| cohort == parent || *cohort == it.cohort)
                 && (board.is_none() || named.iter().any(|own| own.cohort == it.cohort))
-                && (self.environment.iter().all(is_for) || named.contains(it))
+                && (self.environment.iter().all(|name| super::is_for(catalog, it, name)) || named.contains(it))
         };
         let all = catalog.releases().values().map(|stored| &stored.body);
         all.filter(|it| it.linked && it.product == self.product).filter(is_in_scope)

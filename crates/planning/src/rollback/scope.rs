@@ -1,7 +1,7 @@
 //! Keeps a rollback within the environment or cohort that the operator has named.
 
 use tidegate_machine::environments;
-use tidegate_model::{Catalog, Invalid, Release, board, environment};
+use tidegate_model::{Catalog, Invalid, Release, board, environment, version_of};
 
 use super::{Options, Selection};
 
@@ -25,12 +25,14 @@ impl Selection {
             (Some(name), _) => ("environment", name.as_str()),
             (None, cohort) => ("cohort", cohort.as_ref().map_or("", |cohort| cohort.as_str())),
         };
+        // The id of a board's release would name only that board.
+        let of_boards = board::split(catalog, &self.product, &release.cohort).and(version_of(catalog, release));
         let rule = format!(
             "cannot be rolled back alone, because {} is for other environments too. Nothing was changed. Deploy a fix there, or roll \
              back all of them: tidegate rollback {} --version {}{}",
             other.id,
             self.product,
-            release.id,
+            of_boards.map_or(release.id.as_str(), |version| version.as_str()),
             to.map(|to| format!(" --to {to}")).unwrap_or_default()
         );
         Err(Invalid::new(field, value, rule))

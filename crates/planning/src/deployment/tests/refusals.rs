@@ -245,6 +245,37 @@ fn a_pause_stops_the_latest_release_of_each_environment_of_a_board() {
 }
 
 #[test]
+fn an_environment_names_its_own_newest_release_while_another_is_ahead() {
+    use super::boards_and_promotion::{image, with_boards};
+    let mut cluster = with_boards(&[("2.0.0", "pi"), ("2.0.0", "gw")]);
+    ["web-2.0.0:pi", "web-2.0.0:gw"].into_iter().for_each(|id| _ = cluster.transition(id, Verb::Complete));
+    let prod = selection(Some("prod"), None);
+    for (version, env) in [("3.0.0", "prod"), ("4.0.0", "test")] {
+        for board in ["pi", "gw"] {
+            cluster.deploy(NewRelease { artifacts: image(version, board, 1).artifacts, ..to(version, env) });
+        }
+    }
+    let own = ["web-3.0.0:gw", "web-3.0.0:pi"];
+    assert_eq!(ids(&prod.to_roll_back(cluster.catalog(), None, None).unwrap()), own);
+    assert_eq!(ids(&prod.to_pause(cluster.catalog(), None).unwrap().releases), own);
+    own.into_iter().for_each(|id| _ = cluster.transition(id, Verb::Pause));
+    assert_eq!(ids(&prod.to_resume(cluster.catalog(), None).unwrap()), own);
+}
+
+#[test]
+fn the_refusal_of_a_shared_rollback_names_the_command_for_all_boards() {
+    use super::boards_and_promotion::{image, with_boards};
+    let mut cluster = with_boards(&[]);
+    for board in ["pi", "gw"] {
+        for env in ["test", "prod"] {
+            cluster.deploy(NewRelease { artifacts: image("2.0.0", board, 1).artifacts, ..to("2.0.0", env) });
+        }
+    }
+    let refusal = selection(Some("prod"), None).to_roll_back(cluster.catalog(), None, None).unwrap_err().rule;
+    assert!(refusal.ends_with("tidegate rollback web --version 2.0.0"), "{refusal}");
+}
+
+#[test]
 fn a_resume_leaves_what_an_earlier_pause_has_stopped() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     ["2.0.0", "3.0.0"].into_iter().for_each(|version| _ = cluster.deploy(new(version)));

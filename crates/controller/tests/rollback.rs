@@ -177,6 +177,41 @@ fn a_release_that_was_superseded_while_paused_is_a_target_only_by_name_and_with_
 }
 
 #[test]
+fn devices_that_come_later_get_the_superseded_release_that_the_others_go_back_to() {
+    let of_sites = |names: &[&str]| Selector {
+        attributes: [("site".to_owned(), names.iter().map(|name| (*name).to_owned()).collect())].into(),
+        ..Default::default()
+    };
+    let for_sites = |name, sites| Stage { selector: of_sites(sites), ..stage(name, Exposure::All, None) };
+    let mut runner = Runner::new();
+    let good = staged("r1", vec![for_sites("passed", &["prod", "test"]), for_sites("unfinished", &["lab"])]);
+    let bad = staged("r2", vec![for_sites("reached", &["prod", "lab"]), for_sites("later", &["test"])]);
+    runner.apply(vec![Spec::Policy(good), Spec::Policy(bad)]).act("r1", PUBLISH).act("r1", ADVANCE).act("r1", Verb::Pause);
+    runner.act("r2", SUPERSEDE).act("r2", Verb::Pause);
+    let offers = |runner: &Runner| ["prod", "test", "lab"].map(|site| next(runner, "r0", &[("site", site)]));
+    assert_eq!(offers(&runner), ["PAUSED -"; 3]);
+
+    roll_back(&mut runner, "r2", Some("r1"), true).unwrap();
+    // The rollback is not about test, and the target had not passed in the lab.
+    assert_eq!(offers(&runner), ["OFFER_CANDIDATE r1", "WITHDRAWN -", "WITHDRAWN -"]);
+    assert_eq!(next(&runner, "r2", &[("site", "prod")]), "OFFER_REVERT r1");
+
+    roll_back(&mut runner, "r2", Some("r0"), false).unwrap();
+    assert_eq!(offers(&runner), ["WITHDRAWN -"; 3]);
+}
+
+#[test]
+fn a_release_that_a_newer_one_has_finished_before_is_a_target_with_an_acknowledgement() {
+    let mut runner = with_fleet(built_in(), 5);
+    runner.act("r2", PUBLISH).act_because("r2", Verb::Complete, "test");
+    assert_eq!(runner.release("r1").rollout.reason, "SUPERSEDED");
+    assert_eq!(roll_back(&mut runner, "r2", Some("r1"), false), Err(Refusal::Suspect(release_id("r1"))));
+    assert_eq!(roll_back(&mut runner, "r2", Some("r1"), true).unwrap(), "r1");
+    assert_eq!(next(&runner, "r2", &[]), "OFFER_REVERT r1");
+    assert_eq!(next(&runner, "r0", &[]), "WITHDRAWN -", "it is unproven, so no device updates to it");
+}
+
+#[test]
 fn it_passes_a_freeze_but_no_other_hold_and_a_plain_revert_passes_none() {
     let freeze = hold("freeze", HoldKind::Freeze, HoldScope::Product);
     for (other, expected) in [

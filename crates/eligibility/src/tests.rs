@@ -16,6 +16,7 @@ mod properties_holds;
 mod properties_resolution;
 mod queries;
 mod reasons;
+mod reinstatement;
 mod spelling;
 mod targets;
 mod topped_up_shares;

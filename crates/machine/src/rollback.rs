@@ -55,7 +55,7 @@ pub enum Refusal {
     Stopped(ReleaseId),
     #[error("{0} cannot be offered: it is withdrawn, recalled or a dead end. Roll back with --to and another version")]
     Unavailable(ReleaseId),
-    #[error("{0} was paused when it was superseded. To go back to it anyway, add --acknowledge")]
+    #[error("{0} was paused or had not passed its gates when it was superseded. To go back to it anyway, add --acknowledge")]
     Suspect(ReleaseId),
     #[error(
         "{0} is still rolling out, so only its own canaries could go back to it. Offer it to all with `tidegate rollout complete {0} --reason TEXT` and repeat the rollback, or name an earlier version with --to"
@@ -91,13 +91,13 @@ pub(crate) fn plan_at(
     to: Target<'_>,
     acknowledge: bool,
 ) -> Result<Plan, Refusal> {
-    let plan = plan_in_graph(catalog, release, to, acknowledge)?;
+    let plan = plan_in_graph(version, catalog, release, to, acknowledge)?;
     let mut withdrawn = plan.releases.iter().filter_map(|id| catalog.releases().get(id)).filter(|_| version >= SAFE_DEFAULTS);
     let mark = withdrawn.find_map(|stored| skipped_mark(catalog, &stored.body, &plan.target));
     mark.map_or(Ok(plan), Err)
 }
 
-fn plan_in_graph(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: bool) -> Result<Plan, Refusal> {
+fn plan_in_graph(version: u32, catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: bool) -> Result<Plan, Refusal> {
     let (rollout, history) = (&release.rollout, History::of(catalog, release));
     let healthy = history.last_healthy().map(|healthy| &healthy.id);
     let has_begun = withdrawal::rollback_since(rollout).is_some();
@@ -117,7 +117,7 @@ fn plan_in_graph(catalog: &Catalog, release: &Release, to: Target<'_>, acknowled
     if target.bundle == release.bundle {
         return Err(Refusal::SameBundle(id.clone()));
     }
-    let is_suspect = acknowledged(target).is_some_and(|accepted| history.is_available(&accepted));
+    let is_suspect = acknowledged(version, target).is_some_and(|accepted| history.is_available(&accepted));
     if is_suspect && !acknowledge {
         return Err(Refusal::Suspect(id.clone()));
     }
@@ -175,9 +175,11 @@ fn plan_in_graph(catalog: &Catalog, release: &Release, to: Target<'_>, acknowled
     Ok(Plan { target: id.clone(), releases, passed_over, is_default })
 }
 
-/// A release that was superseded while it was paused, as it is once an operator has accepted it as the target of a rollback.
-pub(crate) fn acknowledged(target: &Release) -> Option<Release> {
-    (Withdrawal::of(&target.rollout) == Some(Withdrawal::Suspect)).then(|| {
+/// A release that was [superseded in doubt](withdrawal::is_superseded_in_doubt), as it is once an operator has accepted it as the target
+/// of a rollback.
+pub(crate) fn acknowledged(version: u32, target: &Release) -> Option<Release> {
+    let is_possible = version >= SAFE_DEFAULTS || withdrawal::has_passed_gates(&target.rollout);
+    (is_possible && withdrawal::is_superseded_in_doubt(target)).then(|| {
         let mut accepted = target.clone();
         accepted.rollout.gate_failed = false;
         Withdrawal::Healthy.write(&mut accepted.rollout);

@@ -55,6 +55,7 @@ pub mod presence;
 pub mod product;
 mod proposal;
 pub mod protocol;
+pub mod reinstatement;
 pub mod release;
 pub mod requirement;
 mod resolve;

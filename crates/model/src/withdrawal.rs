@@ -20,7 +20,8 @@ const PATIENCE_POLLS: u64 = 3;
 /// How a release was withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Withdrawal {
-    /// It was superseded after it had passed the gates for some targets, while it was on offer.
+    /// It was superseded after it had passed the gates for some targets, while it was on offer. Or an operator has accepted it as the
+    /// target of a rollback.
     Healthy,
     /// The same while it was paused, or its own rollback has been proposed since.
     Suspect,
@@ -106,9 +107,19 @@ pub fn is_superseded_healthy(release: &Release) -> bool {
     let was_never_paused = || {
         (rollout.state, rollout.reason.as_str(), rollout.paused_total) == (RolloutState::RolledBack, SUPERSEDED, Span::ZERO)
             && release.next.is_some()
+            && has_passed_gates(rollout)
     };
     Withdrawal::of(rollout).map_or_else(was_never_paused, |how| how == Withdrawal::Healthy)
-        && has_passed_gates(rollout)
         && !rollout.gate_failed
         && rollout.revert_to.is_none()
+}
+
+/// Whether a release was superseded while it was paused or before it had passed its gates, so that devices go back to it only if an
+/// operator accepts that.
+#[must_use]
+pub fn is_superseded_in_doubt(release: &Release) -> bool {
+    let rollout = &release.rollout;
+    let is_unproven =
+        || (rollout.state, rollout.reason.as_str()) == (RolloutState::RolledBack, SUPERSEDED) && !has_passed_gates(rollout);
+    Withdrawal::of(rollout).map_or_else(is_unproven, |how| how == Withdrawal::Suspect)
 }

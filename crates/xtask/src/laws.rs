@@ -81,7 +81,8 @@ pub const LAWS: &[Group] = &[
             (
                 "P-30",
                 "With no override, decisions (source Release or Revert) never offer a release in DRAFT, PAUSED, \
-                 ROLLED_BACK, disabled, dead end, untriggered, recalled or unsigned.",
+                 ROLLED_BACK, disabled, dead end, untriggered, recalled or unsigned, except a superseded release that a \
+                 rollback leads to.",
             ),
         ],
     ),
@@ -117,7 +118,7 @@ pub const LAWS: &[Group] = &[
             (
                 "P-37",
                 "After ROLLED_BACK no later config version ever offers that release, as target or as revert (its bundle \
-                 only by another release or an override).",
+                 only by another release or an override), unless it was only superseded and a rollback leads to it.",
             ),
             ("P-38", "A release can become latest only if the former latest is unconstrained or withdrawn in the same command."),
             ("P-39", "Stage index and COMPLETED never go back."),

@@ -1,7 +1,7 @@
 //! The rollback of a release.
 
 use tidegate_machine::rollback::Plan as WayBack;
-use tidegate_model::withdrawal::{self, Withdrawal};
+use tidegate_model::withdrawal;
 use tidegate_model::{Release, ReleaseId, RolloutState};
 use tidegate_planning::rollback::{self, Options};
 use tidegate_replica::{RequestError, Result};
@@ -42,11 +42,10 @@ pub(super) fn options(cx: &Context<'_>, dialog: &mut Dialog<'_>, releases: &[&Re
     let catalog = &cx.view.catalog;
     let is_halted = |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| withdrawal::is_halted(&it.body.rollout));
     let has_halted = |it: &&Release| is_halted(&it.id) || tidegate_eligibility::copies(catalog, &it.id).iter().any(is_halted);
-    let is_suspect = |other: &Release| {
-        Withdrawal::of(&other.rollout) == Some(Withdrawal::Suspect) && releases.iter().any(|it| it.product == other.product)
-    };
+    let is_suspect =
+        |other: &Release| withdrawal::is_superseded_in_doubt(other) && releases.iter().any(|it| it.product == other.product);
     let acknowledge = (releases.iter().any(has_halted) || catalog.releases().values().any(|other| is_suspect(&other.body)))
-        && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
+        && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed or is unproven");
     Options { to: Some(to).filter(|to| !to.is_empty()), acknowledge, ..Options::default() }
 }
 

@@ -2,7 +2,7 @@
 //! downloaded ahead of a maintenance window.
 
 use tidegate_check::{Download, Offer};
-use tidegate_model::{Artifact, BundleState, Catalog, RolloutState};
+use tidegate_model::{Artifact, BundleState, Catalog, RolloutState, reinstatement};
 
 use super::{DdiAction, DdiDevice, action};
 
@@ -60,7 +60,10 @@ impl Deployment {
         let action = action::installing(device).into_iter().chain(&device.installed).find(|action| action.id == id)?;
         let bundle = catalog.bundles().get(action.bundle.as_str()).map(|stored| &stored.body);
         let release = catalog.releases().get(action.release.as_str());
-        let is_withdrawn = release.is_some_and(|stored| stored.body.rollout.state == RolloutState::RolledBack);
+        let is_withdrawn = release.is_some_and(|stored| {
+            let is_way_back = || catalog.releases().values().any(|bad| reinstatement::is_reinstated_by(&stored.body, &bad.body));
+            stored.body.rollout.state == RolloutState::RolledBack && !is_way_back()
+        });
         let files = bundle
             .filter(|bundle| bundle.state != BundleState::Recalled && !is_withdrawn)
             .map_or(&[][..], |bundle| &bundle.artifacts);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
     Attestation, AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, DeviceKey, Feature, HoldId, HoldKind, HoldScope,
-    OverrideId, Policy, Principal, Product, ProductId, Release, ReleaseId, Stored, environment, update_slots,
+    OverrideId, Policy, Principal, Product, ProductId, Release, ReleaseId, Stored, environment, reinstatement, update_slots,
 };
 
 use crate::compile::copies::{self, Paused};
@@ -115,7 +115,7 @@ fn attested<'c>(catalog: &'c Catalog, bundle: &BundleId) -> Vec<&'c Attestation>
     of_bundle.map(|(_, stored)| &stored.body).collect()
 }
 
-/// Compiles the touched releases and the copies that pause or resume with them. Returns them by cohort.
+/// Compiles the touched releases, the copies that pause or resume with them, and their revert targets. Returns them by cohort.
 fn update_releases(
     view: &mut ProductView,
     product: &ProductId,
@@ -130,6 +130,8 @@ fn update_releases(
     // In a new product, every release is already touched.
     if !is_new {
         releases.extend(copies::touched(view, product, (&releases, &touched.cohorts), (before, catalog)));
+        let both = releases.iter().flat_map(|id| [before, catalog].map(|catalog| release_of(catalog, product, id))).flatten();
+        releases.extend(Vec::from_iter(both.filter_map(|stored| stored.body.rollout.revert_to.clone())));
     }
     let mut graphs: BTreeMap<CohortId, BTreeSet<ReleaseId>> = BTreeMap::new();
     let mut paused = Paused::new(catalog);
@@ -147,7 +149,7 @@ fn release_of<'c>(catalog: &'c Catalog, product: &ProductId, id: &ReleaseId) -> 
     catalog.releases().get(id).filter(|stored| stored.body.product == *product)
 }
 
-/// Indexes a release by cohort and bundle. If the bundle changed, its holds need recompiling.
+/// Indexes a release by cohort, bundle and revert target. If the bundle changed, its holds need recompiling.
 fn reindex_release(
     view: &mut ProductView,
     product: &ProductId,
@@ -160,6 +162,8 @@ fn reindex_release(
     reindex(&mut view.names.of_cohort, id, was_in, is_in);
     let (had, has) = (old.map(|stored| &stored.body.bundle), new.map(|stored| &stored.body.bundle));
     reindex(&mut view.names.of_bundle, id, had, has);
+    let [led_to, leads_to] = [old, new].map(|stored| stored?.body.rollout.revert_to.as_ref());
+    reindex(&mut view.names.reverting_to, id, led_to, leads_to);
     if had != has {
         holds.extend(view.names.holds_on.get(id).into_iter().flatten().cloned());
     }
@@ -169,10 +173,14 @@ fn update_release(view: &mut ProductView, product: &ProductId, id: &ReleaseId, c
     view.releases.get(id.as_str()).iter().for_each(|old| view.versions.set_release(old, false));
     match (release_of(catalog, product, id), &view.stored) {
         (Some(stored), Some(product)) => {
-            let policy = catalog.policies().get(id).map_or_else(|| implicit_policy(id), tidy);
+            let policy_of = |id: &ReleaseId| catalog.policies().get(id).map_or_else(|| implicit_policy(id), tidy);
+            let reverting = view.names.reverting_to.get(id).into_iter().flatten().filter_map(|id| catalog.releases().get(id));
+            let reinstating = reverting.filter(|bad| reinstatement::is_reinstated_by(&stored.body, &bad.body));
+            let reinstated_by = reinstating.map(|bad| (bad.clone(), policy_of(&bad.body.id))).collect();
             let bundle = view.bundles.get(stored.body.bundle.as_str()).cloned();
             let is_origin_paused = paused.stops(view, &stored.body);
-            let compiled = ReleaseView::compile(&tidy(stored), policy, bundle, &product.body, is_origin_paused);
+            let compiled =
+                ReleaseView::compile(&tidy(stored), policy_of(id), bundle, &product.body, is_origin_paused, reinstated_by);
             view.versions.set_release(&compiled, true);
             view.releases.insert(id.as_str(), Arc::new(compiled));
         }

@@ -54,6 +54,8 @@ pub(crate) struct Names {
     pub(crate) of_cohort: OrdMap<CohortId, OrdSet<ReleaseId>>,
     /// Releases by bundle.
     pub(crate) of_bundle: OrdMap<BundleId, OrdSet<ReleaseId>>,
+    /// Releases by the one that their devices go back to.
+    pub(crate) reverting_to: OrdMap<ReleaseId, OrdSet<ReleaseId>>,
     /// Holds by the release that they name, whether it exists or not.
     pub(crate) holds_on: OrdMap<ReleaseId, OrdSet<HoldId>>,
     pub(crate) holds: OrdMap<HoldId, Arc<HoldView>>,

@@ -49,7 +49,12 @@ pub(crate) struct ReleaseView {
     pub(crate) is_closed: bool,
     /// Whether its stages apply although it is not the latest.
     pub(crate) is_overtaken: bool,
+    /// The releases whose rollbacks put it on offer again, although it was superseded.
+    pub(crate) reinstated_by: Vec<WithPolicy>,
 }
+
+/// A release and its policy.
+pub(crate) type WithPolicy = (Arc<Stored<Release>>, Arc<Stored<Policy>>);
 
 /// A stage that has been reached, by its place in the policy.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -112,6 +117,7 @@ impl ReleaseView {
         bundle: Option<Arc<BundleView>>,
         product: &Product,
         is_origin_paused: bool,
+        reinstated_by: Vec<WithPolicy>,
     ) -> Self {
         let (release, scheme) = (&stored.body, product.scheme());
         let read = |text: &VersionText| scheme.version(text.as_str());
@@ -138,7 +144,7 @@ impl ReleaseView {
                     Install::Info { versions: versions.iter().filter_map(read).collect(), below: below.as_ref().and_then(read) }
                 }
             },
-            failure: bundle_failure.or_else(|| state_failure(release, is_origin_paused)),
+            failure: bundle_failure.or_else(|| state_failure(release, is_origin_paused, &reinstated_by)),
             counts_as_required: counts_as_required(release),
             has_requirement: release.requirement != Requirement::default(),
             may_bypass: release.urgency != Urgency::Normal || !release.consents.is_empty(),
@@ -156,6 +162,7 @@ impl ReleaseView {
             stored: stored.clone(),
             policy,
             bundle,
+            reinstated_by,
         }
     }
 
@@ -180,7 +187,7 @@ impl ReleaseView {
 }
 
 /// Checks 4 and 5. A copy's own state takes precedence over its origin's.
-fn state_failure(release: &Release, is_origin_paused: bool) -> Option<Reason> {
+fn state_failure(release: &Release, is_origin_paused: bool, reinstated_by: &[WithPolicy]) -> Option<Reason> {
     if release.disabled {
         return Some(Reason::Disabled);
     }
@@ -190,8 +197,8 @@ fn state_failure(release: &Release, is_origin_paused: bool) -> Option<Reason> {
     match release.rollout.state {
         RolloutState::Draft => Some(Reason::NotPublished),
         RolloutState::Paused => Some(Reason::Paused),
-        RolloutState::RolledBack => Some(Reason::Withdrawn),
-        RolloutState::Active | RolloutState::Completed => is_origin_paused.then_some(Reason::Paused),
+        RolloutState::RolledBack if reinstated_by.is_empty() => Some(Reason::Withdrawn),
+        RolloutState::Active | RolloutState::Completed | RolloutState::RolledBack => is_origin_paused.then_some(Reason::Paused),
     }
 }
 

@@ -56,6 +56,9 @@ pub(super) fn before_compatibility(context: &Context<'_, '_>, node: &Node) -> Re
     if let Some(reason) = view.failure {
         return Err(reason.into());
     }
+    if !view.reinstated_by.is_empty() && !phase::is_reinstated(context, view) {
+        return Err(Reason::Withdrawn.into());
+    }
     let rollout = &view.release().rollout;
     if node.next.is_none() && view.has_embargo && rollout.waits_for_trigger(context.now) {
         return Err(Failure { reason: Reason::Scheduled, next_eligible_at: rollout.stage_opened_at });

@@ -8,6 +8,7 @@ use std::cell::OnceCell;
 
 use tidegate_model::{
     Basis, CellState, DeviceFacts, Exposure, Position, Ppm, Ramp, Stage, Timestamp, is_nothing_installed, late_pacing,
+    reinstatement,
 };
 
 use crate::bypass::Check;
@@ -76,6 +77,17 @@ pub(super) fn past_later_waitlist(context: &Context<'_, '_>, view: &ReleaseView)
 pub(super) fn is_waitlisted(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
     let is_paced = || view.is_closed || late_pacing::is_in_force(&view.release().rollout) && is_board_closed(context, view);
     view.needs_slots && (view.has_waitlist && is_dismissed(context, view) || is_paced() && !has_slot(context, view))
+}
+
+/// Whether a rollback offers a superseded release to this device again. Its rollout has ended, so it gives no more slots.
+#[cold]
+pub(super) fn is_reinstated(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
+    let is_proven = || {
+        reinstatement::had_passed_for(view.release(), &view.policy.body, &context.facts)
+            && (!is_board_closed(context, view) || has_slot(context, view))
+    };
+    view.reinstated_by.iter().any(|(bad, policy)| reinstatement::is_in_scope(&bad.body, &policy.body, &context.facts))
+        && (context.facts.request.version.is_some_and(is_nothing_installed) || is_proven())
 }
 
 /// A device without software has nothing to lose.

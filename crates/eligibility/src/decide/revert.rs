@@ -146,8 +146,10 @@ pub(crate) fn revert_admits(share: Ppm, salt: Option<Salt>, key: Option<&str>) -
 /// A revert skips the version checks, and the stages unless they are gated. It never targets the installed bundle, which would loop.
 fn check(context: &Context<'_, '_>, Way { from: current, to: node, is_repair }: Way<'_>) -> Result<(), Failure> {
     let view = &node.view;
-    if view.failure != Some(Reason::Withdrawn) || !withdrawal::is_superseded_healthy(view.release()) {
-        check::before_compatibility(context, node)?;
+    if let Err(failure) = check::before_compatibility(context, node)
+        && (failure.reason != Reason::Withdrawn || !withdrawal::is_superseded_healthy(view.release()))
+    {
+        return Err(failure);
     }
     let epoch = |node: &Node| node.view.bundle.as_ref().map(|bundle| bundle.bundle().security_epoch);
     if !check::epoch_is_kept(context, view) || is_repair && epoch(node) < epoch(current) {

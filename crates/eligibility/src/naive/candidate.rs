@@ -3,7 +3,7 @@
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
     AttestationKind, Basis, Bundle, BundleState, CellState, DeviceFacts, Exposure, Policy, Ramp, Release, RolloutState, Stage,
-    StageState, Stored, Timestamp, Trigger,
+    StageState, Stored, Timestamp, Trigger, reinstatement,
 };
 
 use crate::naive::Denial;
@@ -150,11 +150,10 @@ impl Device<'_> {
         match rollout.state {
             RolloutState::Draft => return Err(Reason::NotPublished.into()),
             RolloutState::Paused => return Err(Reason::Paused.into()),
-            RolloutState::RolledBack => return Err(Reason::Withdrawn.into()),
-            RolloutState::Active | RolloutState::Completed if self.waits_for_origin(release) => {
-                return Err(Reason::Paused.into());
-            }
-            RolloutState::Active | RolloutState::Completed => {}
+            RolloutState::RolledBack if self.rollbacks_to(release).next().is_none() => return Err(Reason::Withdrawn.into()),
+            _ if self.waits_for_origin(release) => return Err(Reason::Paused.into()),
+            RolloutState::RolledBack if !self.is_reinstated(release) => return Err(Reason::Withdrawn.into()),
+            RolloutState::Active | RolloutState::Completed | RolloutState::RolledBack => {}
         }
         let is_scheduled = self.next(candidate).is_none()
             && rollout.state == RolloutState::Active
@@ -164,6 +163,19 @@ impl Device<'_> {
             return Err(Denial { reason: Reason::Scheduled, next: rollout.stage_opened_at });
         }
         Ok(bundle)
+    }
+
+    fn rollbacks_to(&self, target: &Release) -> impl Iterator<Item = &Release> {
+        let all = self.catalog.releases().values().map(|stored| &stored.body);
+        all.filter(|bad| bad.product == target.product && reinstatement::is_reinstated_by(target, bad))
+    }
+
+    fn is_reinstated(&self, release: &Release) -> bool {
+        let has_slot = release.rollout.admitted.iter().any(|device| Some(device.as_str()) == self.key());
+        let is_proven =
+            reinstatement::had_passed_for(release, &self.policy(release), self) && (has_slot || !self.is_board_closed(release));
+        self.rollbacks_to(release).any(|bad| reinstatement::is_in_scope(bad, &self.policy(bad), self))
+            && (is_proven || self.request.version.is_some_and(tidegate_model::is_nothing_installed))
     }
 
     /// Stage, domain and exposure.

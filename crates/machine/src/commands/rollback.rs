@@ -104,7 +104,9 @@ pub(super) fn change_settings(
 }
 
 fn apply(edit: &mut Edit, plan: &Plan, reason: Option<&String>, acknowledge: bool) -> Result<(), Cause> {
-    if let Some(target) = edit.release(&plan.target).and_then(|target| rollback::acknowledged(&target.body)) {
+    if let Some(target) =
+        edit.release(&plan.target).and_then(|target| rollback::acknowledged(edit.settings.cluster_version, &target.body))
+    {
         edit.put(target, BumpRevision::Yes);
     }
     for id in &plan.releases {

@@ -57,7 +57,7 @@ pub struct Rollback {
     /// Version to go back to; defaults to the last one that was healthy for these devices
     #[arg(long, value_name = "VERSION")]
     pub to: Option<String>,
-    /// Go back although the old version has failed too, or was paused when it was superseded
+    /// Go back although the old version has failed too, or was paused or unproven when it was superseded
     #[arg(long)]
     pub acknowledge: bool,
     /// Exit with 5 if the wait, including --bake, takes longer than this, e.g. 2h; by default there is no timeout

@@ -225,7 +225,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options) -> Plan {
                 "{id} stays on offer, so devices update to it; to take it back too: tidegate rollback {product} --version {id}"
             )
         }));
-        let newer = successors(catalog, release).filter(|it| it.rollout.state == RolloutState::Active);
+        let own = environments::of_release(catalog, release);
+        let is_for_these = |it: &Release| own.as_ref().is_none_or(|own| own.iter().any(|name| is_for(catalog, it, name)));
+        let newer = successors(catalog, release).filter(|it| it.rollout.state == RolloutState::Active && is_for_these(it));
         notices.extend(newer.map(|Release { id, .. }| {
             format!("{id} keeps rolling out, also to these devices; if it has the same fault: tidegate rollback {product} --version {id}")
         }));

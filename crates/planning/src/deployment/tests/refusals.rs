@@ -257,6 +257,7 @@ fn an_environment_names_its_own_newest_release_while_another_is_ahead() {
     }
     let own = ["web-3.0.0:gw", "web-3.0.0:pi"];
     assert_eq!(ids(&prod.to_roll_back(cluster.catalog(), None, None).unwrap()), own);
+    assert_eq!(crate::rollback::plan(cluster.catalog(), cluster.body(own[0]), &Default::default()).notices, [""; 0]);
     assert_eq!(ids(&prod.to_pause(cluster.catalog(), None).unwrap().releases), own);
     own.into_iter().for_each(|id| _ = cluster.transition(id, Verb::Pause));
     assert_eq!(ids(&prod.to_resume(cluster.catalog(), None).unwrap()), own);

@@ -42,6 +42,23 @@ async fn agents_follow_rotations_that_they_missed_and_a_restore_needs_no_root_ke
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_restore_replaces_the_admin_secret_and_leaves_other_contexts_alone() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ ln -s .config/tidegate/contexts .; cp -r contexts/tidegate contexts/alice; rm contexts/alice/token
+        $ tidegate cluster token create alice --role admin --secret-file contexts/alice/token > /dev/null 2>&1; cp -r contexts/alice alice
+        $ tidegate cluster backup backup > /dev/null 2>&1; stop-node 1; rm -r machine-1
+        $ set-up 1 tidegate init --restore backup --recovery-key-file alice/recovery.key > init.out || cat init.out
+        $ diff -r alice contexts/alice; cat .config/tidegate/current-context
+        tidegate-2
+        $ for name in alice tidegate tidegate-2; do tidegate --context $name cluster status > /dev/null 2>&1 && echo $name; done
+        alice
+        tidegate-2";
+    machines.run(steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn openssl_accepts_the_ca_file_and_its_copies_after_any_rotation() {
     let machines = Machines::new().await;
     machines.run(ONE_NODE).await;

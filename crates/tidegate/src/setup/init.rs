@@ -48,8 +48,9 @@ pub async fn init(global: &Global, arguments: &Init) -> Outcome {
     let keyring = read_keyring(&*Platform::system().vfs, &config.data_dir).map_err(anyhow::Error::new)?;
     let (is_unfinished, has_joined) = (node::unfinished_file(&config), !config.bootstrap.contains(&config.peer_addr()));
     let is_unfinished = is_unfinished.exists() && !has_joined;
-    let context = match find_context(&keyring) {
-        found if is_unfinished => request_admin(global, &config, &keyring, found, &admin)?,
+    let current = contexts::current();
+    let context = match contexts_of(&keyring).max_by_key(|it| Some(&it.name) == current.as_ref()) {
+        _ if is_unfinished => request_admin(global, &config, &keyring, &admin)?,
         Some(context) => context,
         None => {
             return Err(Failure::Refused(format!(
@@ -125,17 +126,20 @@ fn restore(output: Output, config: &Config, backup: &Path, arguments: &Init) -> 
     Ok(())
 }
 
-/// The context that trusts one of the cluster's CAs.
-fn find_context(keyring: &Keyring) -> Option<Context> {
+/// The contexts that trust one of the cluster's CAs.
+fn contexts_of(keyring: &Keyring) -> impl Iterator<Item = Context> {
     let pins = Vec::from_iter(keyring.ca_certificates().filter_map(ca_pin));
     let pin_of = |context: &Context| ca_pin(&files::secret_text(&context.file("ca.pem")).ok()?);
     Context::all()
         .into_iter()
-        .find(|context| context.credential().is_some() && pin_of(context).is_some_and(|pin| pins.contains(&pin)))
+        .filter(move |context| context.credential().is_some() && pin_of(context).is_some_and(|pin| pins.contains(&pin)))
 }
 
-/// Saves the context, and has the node create its token.
-fn request_admin(global: &Global, config: &Config, keyring: &Keyring, found: Option<Context>, admin: &str) -> Outcome<Context> {
+/// Saves a context of its own, and has the node create its token. After a restore, the other contexts of the cluster may have the
+/// tokens of other people, so the marker of the unfinished setup names the one that a repetition continues with.
+fn request_admin(global: &Global, config: &Config, keyring: &Keyring, admin: &str) -> Outcome<Context> {
+    let begun = files::secret_text(&node::unfinished_file(config))?;
+    let found = contexts_of(keyring).find(|context| context.name == begun);
     let name = || {
         global
             .context
@@ -144,6 +148,7 @@ fn request_admin(global: &Global, config: &Config, keyring: &Keyring, found: Opt
             .unwrap_or_else(|| contexts::unused_name(&config.cluster_name))
     };
     let mut context = found.map_or_else(|| Context::open(&name()), Ok)?;
+    write_data_file(&config.data_dir, UNFINISHED, &context.name)?;
     let authority = keyring.authority().ok_or_else(|| anyhow::Error::new(tidegate_keyring::Error::NoAuthority))?;
     context.write("ca.pem", &following_ca_file(&authority.certificate))?;
     if !context.file("token").exists() {

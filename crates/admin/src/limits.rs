@@ -50,6 +50,8 @@ pub const SESSION_LIFETIME: Span = Span::from_secs(12 * 3_600);
 pub const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// Scans that a node runs or caches. The one that was read least recently is dropped.
 pub const SCANS_MAX: usize = 256;
+/// Finding the archived events of one device costs about as much as scanning this many for failures.
+pub const DEVICE_SEARCH_COST_EVENTS: u64 = 500;
 /// A scan whose result nobody reads for this long stops, and is dropped.
 pub const SCAN_IDLE_MAX: Duration = Duration::from_secs(45);
 /// A request waits for a new scan of up to this many rows, for at most [`VIEW_TIMEOUT`].

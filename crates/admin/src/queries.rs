@@ -5,7 +5,9 @@ use std::future::ready;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
-use tidegate_controller::scans::{Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan};
+use tidegate_controller::scans::{
+    Found, Hit, Inputs, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan, failed_devices,
+};
 use tidegate_fleet::KnownDevice;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::admin::v1 as admin;
@@ -14,8 +16,11 @@ use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
+use crate::limits::DEVICE_SEARCH_COST_EVENTS;
 use crate::scans::{Demand, Scanned, Stepper};
 use crate::view::View;
+
+const FAILURE_KINDS: [InstallEventKind; 2] = [InstallEventKind::Failed, InstallEventKind::RolledBackLocally];
 
 impl Admin {
     /// The size of each fleet, and the rollouts whose devices fail or fall silent.
@@ -133,17 +138,17 @@ fn products(view: &View, query: &Query) -> Vec<ProductId> {
 /// Only a search for failures pays for reading their codes from the archive.
 async fn matcher(stepper: &Stepper, query: Query, products: Vec<ProductId>) -> Result<Matcher> {
     let mut errors: BTreeMap<_, (u64, String)> = BTreeMap::new();
-    let kinds: &[_] =
-        if query.is_for_failures() { &[InstallEventKind::Failed, InstallEventKind::RolledBackLocally] } else { &[] };
-    for kind in kinds {
-        let product = query.product.as_ref().map(ProductId::to_string);
-        read_archive(stepper, &admin::EventFilter { product, kind: (*kind).into(), ..Default::default() }, |events| {
+    let filters = if query.is_for_failures() { failure_filters(stepper, &query, products.clone()).await? } else { Vec::new() };
+    for filter in &filters {
+        read_archive(stepper, filter, |events| {
             for (position, event) in events.into_iter().filter_map(|recorded| Some((recorded.position, recorded.event?))) {
+                let is_other = query.failed_on.iter().zip(&event.release).any(|(wanted, named)| wanted.as_str() != named);
+                if !FAILURE_KINDS.contains(&event.kind()) || is_other || event.code.is_empty() {
+                    continue;
+                }
                 let (Ok(product), Ok(key)) = (ProductId::new(&event.product), DeviceKey::new(&event.device)) else { continue };
                 let last = errors.entry((product, key)).or_default();
-                let is_other =
-                    query.failed_on.as_ref().zip(event.release).is_some_and(|(wanted, named)| wanted.as_str() != named);
-                if last.0 < position && !is_other && !event.code.is_empty() {
+                if last.0 < position {
                     *last = (position, event.code);
                 }
             }
@@ -151,6 +156,25 @@ async fn matcher(stepper: &Stepper, query: Query, products: Vec<ProductId>) -> R
         .await?;
     }
     Ok(Matcher::new(query, products, errors.into_iter().map(|(device, (_, code))| (device, code)).collect()))
+}
+
+/// The filters that find all failures: one for each failed device, unless reading the whole archive is cheaper.
+async fn failure_filters(stepper: &Stepper, query: &Query, products: Vec<ProductId>) -> Result<Vec<admin::EventFilter>> {
+    let archived = stepper.events.newest_position().saturating_sub(stepper.events.archive.before_oldest());
+    let max = usize::try_from(archived / DEVICE_SEARCH_COST_EVENTS).unwrap_or(usize::MAX).saturating_add(1);
+    let of_devices = move |Inputs { catalog, fleet_state, .. }: Inputs<'_>| {
+        let of_product = |product: &ProductId| {
+            let product_filter = admin::EventFilter { product: Some(product.to_string()), ..Default::default() };
+            let keys = failed_devices(catalog, fleet_state, product, (None, max + 1)).into_iter();
+            keys.map(move |key| admin::EventFilter { device: Some(key.to_string()), ..product_filter.clone() })
+        };
+        Vec::from_iter(products.iter().flat_map(of_product).take(max + 1))
+    };
+    let (filters, _) = stepper.step(of_devices).await?;
+    let product = query.product.as_ref().map(ProductId::to_string);
+    let of_kind =
+        |kind: InstallEventKind| admin::EventFilter { product: product.clone(), kind: kind.into(), ..Default::default() };
+    Ok(if filters.len() <= max { filters } else { FAILURE_KINDS.map(of_kind).into() })
 }
 
 /// Visits the matching events that the archive has now, in pages. One device's events are indexed; other reads take turns with scans.

@@ -15,7 +15,7 @@ pub use self::cursor::Cursor;
 pub use self::overview::{Overview, OverviewScan, Trouble};
 pub use self::rollback::{Return, Returns, RollbackScan};
 pub use self::search::{Found, Hit, Matcher, Query, Search, SortBy};
-pub use self::status::{DeviceStatus, failed_releases};
+pub use self::status::{DeviceStatus, failed_devices, failed_releases};
 pub use self::timeline::{ModelOutcomes, Point, Timeline, TimelineScan};
 use tidegate_fleet::FleetState;
 

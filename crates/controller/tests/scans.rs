@@ -122,3 +122,20 @@ fn changes_during_a_scan_are_counted_once() {
     }
     assert!(early_failures > 0);
 }
+
+#[test]
+fn a_search_for_failures_reads_only_the_failed_devices_and_each_once() {
+    use tidegate_controller::scans::{DeviceStatus, Inputs, Matcher, Query, Scan as _, Search, SortBy};
+    let failed = tidegate_controller::limits::QUERY_STEP_ROWS + 5;
+    let mut runner = Runner::new();
+    for device in 0..3 * failed {
+        let kind = if device % 3 == 0 { EventKind::Failed } else { EventKind::Succeeded };
+        let event = crate::support::event(&format!("e{device}"), &format!("d{device}"), "r0", kind, runner.now);
+        runner.ingest(&event);
+    }
+    let query = Query { status: Some(DeviceStatus::Failed), ..Query::default() };
+    let mut search = Search::new(Matcher::new(query, vec![crate::support::os()], Default::default()), SortBy::Key, false);
+    let inputs = Inputs { catalog: runner.state.catalog(), fleet_state: &runner.fleet_state, now: runner.now };
+    assert_eq!(std::iter::from_fn(|| search.step(inputs)).count(), 1, "full steps");
+    assert_eq!(search.output().by_status, [(DeviceStatus::Failed, failed as u64)].into());
+}

@@ -83,7 +83,8 @@ impl Matcher {
     /// `errors` has the code of each device's last failure, which the evidence does not keep.
     #[must_use]
     pub fn new(query: Query, products: Vec<ProductId>, errors: BTreeMap<(ProductId, DeviceKey), String>) -> Self {
-        Self { query, cursor: Cursor::new(products), errors, exceptions: None }
+        let cursor = if query.is_for_failures() { Cursor::of_failures(products) } else { Cursor::new(products) };
+        Self { query, cursor, errors, exceptions: None }
     }
 
     /// Visits the next matches, like [`Scan::step`].

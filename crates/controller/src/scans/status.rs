@@ -86,6 +86,19 @@ pub fn failed_releases(catalog: &Catalog, fleet_state: &FleetState, product: &Pr
     releases.filter(|release| fleet_state.failed_attempts.contains_key(&(release.clone(), device.clone()))).collect()
 }
 
+/// The first `max` devices from `first` on that have such failures, in key order. It reads no rows.
+#[must_use]
+pub fn failed_devices(
+    catalog: &Catalog,
+    fleet_state: &FleetState,
+    product: &ProductId,
+    (first, max): (Option<&DeviceKey>, usize),
+) -> Vec<DeviceKey> {
+    let of_release = |release| fleet_state.failed_devices(release, first.cloned().unwrap_or_else(min_key)).take(max);
+    let keys = BTreeSet::from_iter(releases_with_failures(catalog, fleet_state, product).flat_map(of_release));
+    keys.into_iter().take(max).cloned().collect()
+}
+
 /// Seeks from one release to the next, without reading the devices between.
 fn releases_with_failures<'a>(
     catalog: &'a Catalog,

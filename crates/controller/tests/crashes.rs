@@ -237,3 +237,14 @@ fn late_crashes_at_the_rate_of_the_previous_release_rarely_stop_one() {
         assert!(stopped.len() <= 1, "{devices} devices, a crash in {steps_per_crash} steps: seeds {stopped:?}");
     }
 }
+
+#[test]
+fn a_device_that_goes_back_after_a_crash_loop_counts_as_rolled_back() {
+    let mut fleet = Fleet::new(1);
+    fleet.deploy().checks(0, Some("r1"));
+    for kind in [Succeeded, Crashed, Crashed, tidegate_fleet::EventKind::RolledBackLocally] {
+        fleet.runner.notes(0, "r1", kind, "");
+    }
+    let counts = fleet.runner.explain("r1").counts;
+    assert_eq!((counts.failed, counts.rolled_back), (1, 1));
+}

@@ -3,9 +3,9 @@
 //! Most software crashes now and then, and an outage crashes many devices at once. So a single crash is a strike only soon after the
 //! update. A later one makes the gate wait, and becomes a strike if it recurs.
 
-use tidegate_fleet::History;
 use tidegate_fleet::attempt::{Attempt, Moment};
 use tidegate_fleet::bucket::end_of;
+use tidegate_fleet::{Ending, History};
 use tidegate_model::{Span, Timestamp};
 
 use super::{Census, Standing, Timing};
@@ -71,7 +71,8 @@ impl Timing {
             let first = crashes.first()?;
             let is_repeated = |previous: &Moment, last: &Moment| last.at <= previous.at.plus(self.configured);
             if matches!(crashes, [.., previous, last] if is_within(attempt, first, self.soak) || is_repeated(previous, last)) {
-                return Some(Standing::Failed);
+                let has_gone_back = attempt.ending_since(None) == Some(Ending::RolledBack);
+                return Some(if has_gone_back { Standing::RolledBack } else { Standing::Failed });
             }
             ((is_within(attempt, first, self.crash_window()) || self.was_stopped) && attempt.healthy_since().is_some())
                 .then_some(Standing::Crashed { is_once: crashes.len() == 1 })

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_fleet::attempt::Attempt;
 use tidegate_fleet::known::Known;
 use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
 use tidegate_model::{CohortId, DeviceKey, ProductId, ReleaseId, Timestamp, named_enum};
@@ -23,7 +24,7 @@ pub struct Query {
     pub version: Option<String>,
     /// Its status.
     pub status: Option<DeviceStatus>,
-    /// Part of the code of the failure that it has not recovered from.
+    /// Part of the code of the failure that it has not recovered from, which may be that of a download.
     pub error: Option<String>,
     /// A release whose last installation failed on it, whatever it has installed since. `error` then refers to that failure.
     pub failed_on: Option<ReleaseId>,
@@ -104,16 +105,19 @@ impl Matcher {
                 return;
             }
             let has_failed = |release: &ReleaseId| {
+                let counts =
+                    |it: &Attempt| it.healthy_since().is_none() && (query.error.is_some() || !it.has_only_failed_to_download());
                 inputs.fleet_state.failed_attempts.contains_key(&(release.clone(), known.key.clone()))
-                    && inputs.fleet_state.attempt(release, known.key).is_some_and(|attempt| attempt.healthy_since().is_none())
+                    && inputs.fleet_state.attempt(release, known.key).is_some_and(|attempt| counts(&attempt))
             };
             if !query.failed_on.as_ref().is_none_or(has_failed) {
                 return;
             }
             exceptions.take_if(|own| own.product != product.id);
-            let status = exceptions.get_or_insert_with(|| Exceptions::of(inputs, &product.id)).status(inputs, product, known);
+            let exceptions = exceptions.get_or_insert_with(|| Exceptions::of(inputs, &product.id));
+            let status = exceptions.status(inputs, product, known);
             let name = (product.id.clone(), known.key.clone());
-            let error = (status == DeviceStatus::Failed || query.failed_on.is_some())
+            let error = (query.failed_on.is_some() || exceptions.unresolved(inputs.fleet_state, known).is_some())
                 .then(|| errors.get(&name))
                 .flatten()
                 .cloned()

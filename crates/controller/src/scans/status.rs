@@ -1,6 +1,7 @@
 //! The condition of a device in one word.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use tidegate_model::{
     Catalog, DeviceKey, DeviceState, Hold, HoldKind, HoldScope, Product, ProductId, ReleaseId, Timestamp, named_enum,
@@ -8,6 +9,7 @@ use tidegate_model::{
 
 use super::Inputs;
 use tidegate_fleet::FleetState;
+use tidegate_fleet::attempt::Attempt;
 use tidegate_fleet::census::{Condition, Signs};
 use tidegate_fleet::index::min_key;
 use tidegate_fleet::known::Known;
@@ -20,7 +22,7 @@ named_enum! {
         Decommissioned = "decommissioned",
         /// Its software is down or half installed, or keeps crashing.
         Unhealthy = "unhealthy",
-        /// Its last installation failed.
+        /// Its last installation failed. A failed download does not count.
         Failed = "failed",
         /// An operator's hold names it.
         Held = "held",
@@ -56,21 +58,24 @@ impl Exceptions {
         Self { product: product.clone(), failures, held: holds.filter(|hold| hold.is_in_force(now)).filter_map(key).collect() }
     }
 
+    /// The attempt of the device's last failure, unless it has succeeded since.
+    pub(super) fn unresolved(&self, fleet_state: &FleetState, known: &Known<'_>) -> Option<Arc<Attempt>> {
+        let (at, release) = self.failures.get(known.key)?;
+        let releases = [Some(release), known.seen.and_then(|seen| seen.runs.as_ref())].into_iter().flatten();
+        let mut successes = releases.filter_map(|release| fleet_state.attempt(release, known.key)?.healthy_since());
+        fleet_state.attempt(release, known.key).filter(|_| successes.all(|since| since < *at))
+    }
+
     pub(super) fn status(
         &self,
         Inputs { fleet_state, now, .. }: Inputs<'_>,
         product: &Product,
         known: &Known<'_>,
     ) -> DeviceStatus {
-        let is_unresolved = |(at, release): &(Timestamp, ReleaseId)| {
-            let runs = known.seen.and_then(|seen| seen.runs.as_ref());
-            let successes = [Some(release), runs].into_iter().flatten();
-            successes.filter_map(|release| fleet_state.attempt(release, known.key)?.healthy_since()).all(|since| since < *at)
-        };
         match Signs::of(product, known.seen).condition(product, now) {
             _ if known.record.is_some_and(|record| record.state() == DeviceState::Decommissioned) => DeviceStatus::Decommissioned,
             Condition::Unhealthy => DeviceStatus::Unhealthy,
-            _ if self.failures.get(known.key).is_some_and(is_unresolved) => DeviceStatus::Failed,
+            _ if self.unresolved(fleet_state, known).is_some_and(|it| !it.has_only_failed_to_download()) => DeviceStatus::Failed,
             _ if self.held.contains(known.key) => DeviceStatus::Held,
             Condition::Departed | Condition::Silent => DeviceStatus::Silent,
             Condition::Updating => DeviceStatus::Updating,

@@ -47,6 +47,11 @@ async fn a_stopped_rollout_explains_itself_and_the_devices_that_miss_it() {
     browser.get("/devices?where=model!%3Db").await.expect(400, &["aria-invalid", "model!=b"]);
     client.report(vec![outcome("d2", "")]).await.unwrap();
     browser.wait_for("/devices?state=failed", "<h2>0 devices").await;
+    client.report(vec![outcome("d4", "DOWNLOAD_FAILED")]).await.unwrap();
+    browser.wait_for("/devices?error=download", "<h2>1 device").await;
+    for query in ["state=failed", "failed_on=r1"] {
+        browser.get(&format!("/devices?{query}")).await.expect(200, &["<h2>0 devices"]);
+    }
     cluster.stop().await;
 }
 
@@ -103,6 +108,7 @@ async fn a_fleet_of_several_scan_steps_is_counted_sorted_and_exported_once() {
         .wait_for("/devices?sort=-key&page=2", "9,000 devices")
         .await
         .expect(200, &["90 failed", ">d8949<", ">d8900<", "!>d8950<", "narrow the search"]);
+    browser.wait_for("/devices?error=E", "<h2>90 devices").await;
     browser.wait_for("/rollouts/r1", "9,000 exposed").await;
     browser.wait_for("/actions/withdraw?release=r1", "8,910 of 9,000 known devices.").await;
     assert_eq!(browser.get("/devices.csv").await.body.lines().count(), 9_001);

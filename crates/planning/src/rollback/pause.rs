@@ -20,7 +20,7 @@ const NAMED_MAX: usize = 5;
 pub struct Pause<'c> {
     /// Those that it stops, or that are stopped already.
     pub releases: Vec<&'c Release>,
-    /// The finished ones that stay on offer, because a rollback of the others can lead to their copies.
+    /// The finished ones that stay on offer, because a rollback of the others can lead to them or to their copies.
     pub ways_back: Vec<&'c Release>,
 }
 
@@ -80,9 +80,13 @@ impl Selection {
         let earlier = BTreeSet::from_iter(all.iter().copied().filter(|it| it.next.is_some()).map(|it| &it.id));
         all.retain(|it| {
             it.next.is_none()
-                || continuous::has_stages(catalog, it) && (!is_finished(it) || is_latest_in_its_environments(catalog, it))
+                || named.contains(it)
+                || continuous::has_stages(catalog, it) && (!is_finished(it) || latest_in(catalog, it).any(|is_latest| is_latest))
         });
-        let is_way_back = |it: &Release| is_finished(it) && copies(catalog, &it.id).iter().any(|id| earlier.contains(id));
+        let is_behind =
+            |it: &Release| it.next.is_some() && !named.contains(&it) && !latest_in(catalog, it).all(|is_latest| is_latest);
+        let is_way_back =
+            |it: &Release| is_finished(it) && (is_behind(it) || copies(catalog, &it.id).iter().any(|id| earlier.contains(id)));
         let (ways_back, mut releases): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| is_way_back(it));
         // A pause stops the copies of a release too.
         let stopped = BTreeSet::from_iter(releases.iter().flat_map(|it| copies(catalog, &it.id)));
@@ -109,12 +113,10 @@ impl Selection {
     }
 }
 
-/// Whether the releases after it are all for other environments, so that none of their rollbacks leads to it.
-fn is_latest_in_its_environments(catalog: &Catalog, release: &Release) -> bool {
-    let next = |it: &Release| Some(&catalog.releases().get(it.next.as_ref()?)?.body);
-    let mut later = std::iter::successors(next(release), |it| next(it));
-    environments::of_release(catalog, release)
-        .is_some_and(|own| later.all(|it| environments::of_release(catalog, it).is_some_and(|other| other.is_disjoint(&own))))
+/// For each environment of a release, whether it is the latest there, so that no rollback there leads to it.
+fn latest_in<'a>(catalog: &'a Catalog, release: &'a Release) -> impl Iterator<Item = bool> + 'a {
+    let names = environments::of_release(catalog, release).into_iter().flatten();
+    names.map(|name| super::is_latest(catalog, release, Some(&name)))
 }
 
 fn is_live(release: &Release) -> bool {

@@ -264,6 +264,22 @@ fn an_environment_names_its_own_newest_release_while_another_is_ahead() {
 }
 
 #[test]
+fn a_pause_of_an_environment_stops_its_newest_release_although_others_have_moved_past_that() {
+    use super::boards_and_promotion::{image, with_boards};
+    let mut cluster = with_boards(&[]);
+    for (version, env) in [("2.0.0", "test"), ("2.0.0", "staging"), ("3.0.0", "test")] {
+        cluster.deploy(NewRelease { artifacts: image(version, "pi", 1).artifacts, ..to(version, env) });
+        let id = format!("web-{version}:pi");
+        while cluster.body(&id).rollout.stage_state != tidegate_model::StageState::Passed {
+            cluster.transition(&id, ADVANCE);
+        }
+    }
+    assert_eq!(ids(&selection(Some("staging"), None).to_pause(cluster.catalog(), None).unwrap().releases), ["web-2.0.0:pi"]);
+    let of_all = selection(None, None).to_pause(cluster.catalog(), None).unwrap();
+    assert_eq!((ids(&of_all.releases), ids(&of_all.ways_back)), (vec!["web-3.0.0:pi"], vec!["web-2.0.0:pi"]));
+}
+
+#[test]
 fn the_refusal_of_a_shared_rollback_names_the_command_for_all_boards() {
     use super::boards_and_promotion::{image, with_boards};
     let mut cluster = with_boards(&[]);

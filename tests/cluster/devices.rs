@@ -48,6 +48,17 @@ async fn status_and_the_view_follow_what_devices_say() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_cohort_includes_the_devices_of_its_boards() {
+    let transcript = r#"
+        $ cp f g; echo more >> g; tidegate deploy f,board=pi g,board=gw --product app --version 3.0.0 --no-wait --yes > /dev/null 2>&1
+        $ sh poll d1 2.0.0 '&attr.board=pi' > /dev/null; tidegate device versions --of board --where cohort=stable:pi | tail -1 # retry
+        1 device
+        $ tidegate device versions --of board --where cohort=stable | tail -1
+        2 devices"#;
+    run("", &format!("{}\n{}", SETUP.trim(), transcript.trim())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failed_device_is_listed_counted_apart_from_downloads_and_cleared_by_its_host_name() {
     let transcript = r#"
         $ echo '{"events": [{"event_id": "ID", "product": "app", "device": "KEY", "release": "app-2.0.0", "kind": "KIND", "phase": "PHASE"}]}' > event

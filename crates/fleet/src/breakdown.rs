@@ -86,7 +86,7 @@ impl Breakdown {
             let cohort = needs_cohort.then(|| membership.cohort_of(known.record, &known)).flatten();
             let condition = Signs::of(product, known.seen).condition(product, now);
             let is_counted = condition != Condition::Departed || self.filter.condition.is_some();
-            if !is_counted || !is_in_service(&known) || !self.filter.admits(&known, cohort, || condition) {
+            if !is_counted || !is_in_service(&known) || !self.filter.admits((catalog, product), &known, cohort, || condition) {
                 continue;
             }
             let attribute = |name: &String| match name.as_str() {

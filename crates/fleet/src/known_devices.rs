@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ReleaseId, Timestamp, board};
 
 use crate::census::{Condition, Signs};
 use crate::facts::VERSION_ATTRIBUTE;
@@ -51,7 +51,7 @@ impl DeviceFacts for KnownDevice {
 /// Conditions that a device must all match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeviceFilter {
-    /// Attributes with these values; `cohort` is the cohort that it is in.
+    /// Attributes with these values; `cohort` is the cohort that it is in, with or without its board.
     pub attributes: BTreeMap<String, String>,
     /// These tags.
     pub tags: BTreeSet<String>,
@@ -69,9 +69,17 @@ impl DeviceFilter {
     }
 
     /// Whether a device in `cohort` meets all conditions.
-    pub fn admits(&self, known: &Known<'_>, cohort: Option<&CohortId>, condition: impl FnOnce() -> Condition) -> bool {
+    pub fn admits(
+        &self,
+        (catalog, product): (&Catalog, &Product),
+        known: &Known<'_>,
+        cohort: Option<&CohortId>,
+        condition: impl FnOnce() -> Condition,
+    ) -> bool {
         let has = |(name, value): (&String, &String)| match name.as_str() {
-            "cohort" => cohort.is_some_and(|cohort| cohort.as_str() == value),
+            "cohort" => {
+                cohort.is_some_and(|id| id.as_str() == value || board::without_board(catalog, &product.id, id).as_str() == value)
+            }
             name => known.attribute(name) == Some(value),
         };
         let runs = known.seen.and_then(|seen| seen.runs.as_ref());
@@ -105,7 +113,7 @@ pub fn known_devices<'a>(
         let known = loaded.known();
         let cohort = membership.cohort_of(known.record, &known);
         let device = filter
-            .admits(&known, cohort, || Signs::of(product, known.seen).condition(product, now))
+            .admits((catalog, product), &known, cohort, || Signs::of(product, known.seen).condition(product, now))
             .then(|| to_known_device(&known, cohort));
         Scanned { key: loaded.key, device }
     })

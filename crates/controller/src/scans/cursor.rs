@@ -59,7 +59,7 @@ impl Cursor {
             for device in devices.skip_while(|device| Some(&device.key) == last.as_ref()) {
                 let known = device.known();
                 let cohort = membership.cohort_of(known.record, &known);
-                if filter.admits(&known, cohort, || Signs::of(product, known.seen).condition(product, now)) {
+                if filter.admits((catalog, product), &known, cohort, || Signs::of(product, known.seen).condition(product, now)) {
                     visit(product, &known, cohort);
                 }
                 rows += 1;

@@ -8,7 +8,7 @@ use tidegate_fleet::FleetState;
 use tidegate_fleet::attempt::Attempt;
 use tidegate_machine::failure_holds;
 use tidegate_machine::limits::BATCH_MAX;
-use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
+use tidegate_model::withdrawal::{UNHEALTHY_ATTRIBUTE, is_superseded_healthy};
 use tidegate_model::{
     BundleId, Catalog, Command, DeviceKey, Failure, FailureCause, ObjectRef, ProductId, Release, ReleaseId, Retry, RolloutState,
     Timestamp, is_recalled,
@@ -93,7 +93,9 @@ impl DeviceFailures {
 
     /// Returns whether the retired bundles have changed. Only then does it read all failures.
     fn find_needless(&mut self, catalog: &Catalog) -> bool {
-        let state_in = |catalog: &Catalog, id| catalog.releases().get(id).map(|stored| stored.body.rollout.state);
+        let state_in = |catalog: &Catalog, id| {
+            catalog.releases().get(id).map(|stored| (stored.body.rollout.state, stored.body.rollout.revert_to.clone()))
+        };
         let may_differ = changed_keys(self.catalog.releases(), catalog.releases())
             .any(|id| state_in(&self.catalog, id) != state_in(catalog, id))
             || changed_keys(self.catalog.bundles(), catalog.bundles()).next().is_some()
@@ -119,14 +121,16 @@ fn covers(wide: &Failure, narrow: &Failure) -> bool {
     wide.cause >= narrow.cause && wide.until.is_none_or(|until| narrow.until.is_some_and(|end| end <= until))
 }
 
-/// The bundles that are recalled, or that only withdrawn releases name. If an operator offers one of the latter again, its failures
-/// come back.
+/// The bundles that are recalled, or that only withdrawn releases name to which no devices go back. If an operator offers one of the
+/// latter again, its failures come back.
 fn retired_bundles(catalog: &Catalog) -> BTreeSet<BundleId> {
     let (mut published, mut named) =
         (BTreeSet::new(), BTreeSet::from_iter(catalog.overrides().values().map(|it| &it.body.bundle)));
     for release in catalog.releases().values().map(|stored| &stored.body) {
         published.insert(&release.bundle);
         named.extend((release.rollout.state != RolloutState::RolledBack).then_some(&release.bundle));
+        let target = release.rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
+        named.extend(target.filter(|it| is_superseded_healthy(it)).map(|it| &it.bundle));
     }
     published.into_iter().filter(|bundle| !named.contains(bundle) || is_recalled(catalog, bundle)).cloned().collect()
 }

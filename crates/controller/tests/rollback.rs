@@ -196,6 +196,10 @@ fn devices_that_come_later_get_the_superseded_release_that_the_others_go_back_to
     assert_eq!(offers(&runner), ["OFFER_CANDIDATE r1", "WITHDRAWN -", "WITHDRAWN -"]);
     assert_eq!(next(&runner, "r2", &[("site", "prod")]), "OFFER_REVERT r1");
 
+    let mut failed = runner.clone();
+    failed.reported(1..2, "r1", tidegate_fleet::EventKind::RolledBackLocally);
+    assert_eq!(offers(&failed), ["WITHDRAWN -"; 3], "a device that has failed the target does not get it again");
+
     roll_back(&mut runner, "r2", Some("r0"), false).unwrap();
     assert_eq!(offers(&runner), ["WITHDRAWN -"; 3]);
 }

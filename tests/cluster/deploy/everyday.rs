@@ -217,7 +217,10 @@ async fn a_pause_stops_the_boards_of_all_cohorts_and_a_resume_asks_only_after_se
     for cohort in ["beta", "stable"] {
         site.run(&format!("pause app --cohort {cohort}"), 0).await;
     }
-    assert_has(&site.run("resume app", 2).await.1, &["several paused releases", "in cohort beta:gw", "choose with --cohort"]);
+    assert_has(
+        &site.run("resume app", 2).await.1,
+        &["several paused releases", "in cohort beta:gw", "choose with --env, --cohort"],
+    );
     assert_has(&site.run("resume app --cohort beta", 0).await.1, &["resumed 2 rollouts", "these stay paused: app-2.0.0:"]);
     assert_has(&site.run("resume app", 0).await.1, &["resumed 2 rollouts"]);
     assert_has(&site.run("resume app", 0).await.1, &["nothing was changed"]);

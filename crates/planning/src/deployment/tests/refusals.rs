@@ -248,7 +248,7 @@ fn a_pause_stops_the_latest_release_of_each_environment_of_a_board() {
 fn an_environment_names_its_own_newest_release_while_another_is_ahead() {
     use super::boards_and_promotion::{image, with_boards};
     let mut cluster = with_boards(&[("2.0.0", "pi"), ("2.0.0", "gw")]);
-    ["web-2.0.0:pi", "web-2.0.0:gw"].into_iter().for_each(|id| _ = cluster.transition(id, Verb::Complete));
+    ["web-2.0.0:pi", "web-2.0.0:gw"].into_iter().for_each(|id| cluster.transition(id, Verb::Complete));
     let prod = selection(Some("prod"), None);
     for (version, env) in [("3.0.0", "prod"), ("4.0.0", "test")] {
         for board in ["pi", "gw"] {
@@ -259,7 +259,7 @@ fn an_environment_names_its_own_newest_release_while_another_is_ahead() {
     assert_eq!(ids(&prod.to_roll_back(cluster.catalog(), None, None).unwrap()), own);
     assert_eq!(crate::rollback::plan(cluster.catalog(), cluster.body(own[0]), &Default::default()).notices, [""; 0]);
     assert_eq!(ids(&prod.to_pause(cluster.catalog(), None).unwrap().releases), own);
-    own.into_iter().for_each(|id| _ = cluster.transition(id, Verb::Pause));
+    own.into_iter().for_each(|id| cluster.transition(id, Verb::Pause));
     assert_eq!(ids(&prod.to_resume(cluster.catalog(), None).unwrap()), own);
 }
 

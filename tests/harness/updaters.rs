@@ -62,6 +62,21 @@ pub struct Subject<'a> {
     pub flag: (&'a str, &'a str),
 }
 
+/// The server responded with 429, which hawkBit and Mender clients take for neither an update nor its absence.
+#[derive(Debug)]
+pub struct Busy;
+
+impl std::fmt::Display for Busy {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("the server is busy")
+    }
+}
+
+/// `None` if the server was [`Busy`].
+pub fn unless_busy<T>(result: Result<T>) -> Option<Result<T>> {
+    Some(result).filter(|result| !result.as_ref().is_err_and(anyhow::Error::is::<Busy>))
+}
+
 /// Manifests of a product that enables all protocols, and of its cohort.
 pub fn product(id: &str) -> String {
     let protocols = tidegate_model::Updater::ALL.map(tidegate_model::Updater::as_str).join(", ");
@@ -117,11 +132,26 @@ impl Updater {
         matches!(self, Self::Ddi | Self::DdiNoVersion | Self::Mender)
     }
 
-    /// The version that the client would change to.
+    /// The version that the client would change to. It asks again while the server is busy.
     ///
     /// # Errors
     /// There is no response, or one that the real client treats as an error.
     pub async fn check(self, connection: &mut Device, subject: Subject<'_>, timeout: Duration) -> Result<Option<String>> {
+        // The server waits for the event log before each 429, which paces this loop.
+        let deadline = Instant::now() + timeout;
+        loop {
+            match self.check_once(connection, subject, timeout).await {
+                Err(error) if error.is::<Busy>() && Instant::now() < deadline => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// Like [`Self::check`], for a server that may stay busy.
+    ///
+    /// # Errors
+    /// Also [`Busy`].
+    pub async fn check_once(self, connection: &mut Device, subject: Subject<'_>, timeout: Duration) -> Result<Option<String>> {
         let Subject { product, key, version, flag } = subject;
         let mut headers = vec![("x-device-id", key)];
         headers.extend((self == Self::Electron).then_some(("x-app-version", version)));
@@ -217,16 +247,8 @@ impl Http<'_> {
     }
 
     async fn send(&mut self, method: Method, path: &str, body: String) -> Result<Value> {
-        let mut response = self.connection.send(method.clone(), path, &self.headers, body.clone(), self.timeout).await?;
-        // A busy event log refuses writes, and clients retry them. The server has already waited for the log, which paces this loop.
-        let deadline = Instant::now() + self.timeout;
-        while response.status == 429 && method != Method::GET && Instant::now() < deadline {
-            response = self.connection.send(method.clone(), path, &self.headers, body.clone(), self.timeout).await?;
-        }
-        // DDI clients just poll again.
-        if response.status == 429 && path.split('/').nth(2) == Some("controller") && path.matches('/').count() == 4 {
-            return Ok(Value::Null);
-        }
+        let response = self.connection.send(method, path, &self.headers, body, self.timeout).await?;
+        ensure!(response.status != 429, Busy);
         ensure!(response.status.is_success(), "{path}: {} {}", response.status, response.body);
         Ok(response.body)
     }

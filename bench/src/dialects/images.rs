@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use serde_json::json;
 use tidegate_harness::cluster::Cluster;
-use tidegate_harness::updaters::mender;
+use tidegate_harness::updaters::{mender, unless_busy};
 use tidegate_harness::wait;
 
 use super::{CONNECTIONS, DEVICES, PLAIN_CHECK};
@@ -43,7 +43,7 @@ pub(super) async fn compare(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec
     let devices = || (0..DEVICES).map(|number| (format!("dev-{number}"), format!("m{}", number % BOARDS)));
     let mut sessions = Vec::new();
     for (key, _) in devices() {
-        let attempt = || async { mender::authenticate(&mut cluster.device(0), "os", &key, 0, TIMEOUT).await.transpose() };
+        let attempt = || async { unless_busy(mender::authenticate(&mut cluster.device(0), "os", &key, 0, TIMEOUT).await) };
         sessions.push(wait::until("a Mender session", TIMEOUT, attempt).await?);
     }
     let poll = |build: &'static str| {

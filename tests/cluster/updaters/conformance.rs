@@ -32,6 +32,8 @@ struct Suite {
     edge: Edge,
     /// Whether the cohorts have a completed release [`OLD`] before the one under test.
     has_predecessor: bool,
+    /// Whether a majority of the nodes is down, so that a client may be told to retry for ever.
+    has_lost_quorum: bool,
     /// Assertions that held, by rule and client.
     passed: BTreeMap<String, BTreeMap<String, u32>>,
     failures: Vec<String>,
@@ -41,7 +43,8 @@ struct Suite {
 async fn every_protocol_obeys_every_rule() {
     let cluster = Cluster::start(3).await;
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
-    let mut suite = Suite { cluster, edge, has_predecessor: false, passed: BTreeMap::new(), failures: Vec::new() };
+    let mut suite =
+        Suite { cluster, edge, has_predecessor: false, has_lost_quorum: false, passed: BTreeMap::new(), failures: Vec::new() };
     let mut offered = Vec::new();
     for has_predecessor in [false, true] {
         suite.has_predecessor = has_predecessor;
@@ -169,6 +172,7 @@ impl Suite {
 
     async fn stale(&mut self, cases: &[Case]) {
         self.cluster.nodes[1..].iter_mut().for_each(|node| node.kill());
+        self.has_lost_quorum = true;
         let request = json!({"product": cases[0].product, "version": OLD});
         for place in PLACES {
             let is_stale = || async {
@@ -259,7 +263,10 @@ impl Suite {
         version: &str,
     ) -> anyhow::Result<Option<String>> {
         let subject = Subject { product: &case.product, key, version, flag: (&case.release, NEW) };
-        updater.check(&mut self.connect(place), subject, TIMEOUT).await
+        if !self.has_lost_quorum {
+            return updater.check(&mut self.connect(place), subject, TIMEOUT).await;
+        }
+        updaters::unless_busy(updater.check_once(&mut self.connect(place), subject, TIMEOUT).await).unwrap_or(Ok(None))
     }
 
     fn record(

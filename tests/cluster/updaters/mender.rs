@@ -30,7 +30,7 @@ async fn start() -> Cluster {
 }
 
 async fn authenticate(cluster: &Cluster, seed: u8) -> anyhow::Result<String> {
-    let attempt = || async { mender::authenticate(&mut cluster.device(0), "", "d1", seed, TIMEOUT).await.transpose() };
+    let attempt = || async { updaters::unless_busy(mender::authenticate(&mut cluster.device(0), "", "d1", seed, TIMEOUT).await) };
     wait::until("the event log accepts writes", TIMEOUT, attempt).await
 }
 

@@ -10,6 +10,7 @@ use tidegate_model::{
     BundleId, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, is_recalled, version_of,
 };
 
+use crate::commands::target_copy;
 use crate::settings::{CLUSTER_VERSION_MAX, SAFE_DEFAULTS};
 
 /// The default reason of the pause with which a refused rollback stops its release.
@@ -162,7 +163,7 @@ fn plan_in_graph(version: u32, catalog: &Catalog, release: &Release, to: Target<
     let goes_to_one = |other: &&Release| {
         !withdrawn.contains(&other.id)
             && (other.rollout.revert_to.as_ref().is_some_and(|to| withdrawn.contains(to)) || was_redirected(other))
-            && target_in(catalog, id, &other.cohort).is_some()
+            && target_in(version, catalog, id, &other.cohort).is_some()
     };
     let redirected: Vec<&Release> = catalog.releases().values().map(|stored| &stored.body).filter(goes_to_one).collect();
     if let Some(refusal) = redirected.iter().find_map(|later| no_way_back(catalog, later)) {
@@ -187,10 +188,13 @@ pub(crate) fn acknowledged(version: u32, target: &Release) -> Option<Release> {
     })
 }
 
-/// The target of a rollback, or its copy in another cohort.
-pub(crate) fn target_in(catalog: &Catalog, target: &ReleaseId, cohort: &CohortId) -> Option<ReleaseId> {
+/// The target of a rollback, or its copy in another cohort, which the rollback may have to add.
+pub(crate) fn target_in(version: u32, catalog: &Catalog, target: &ReleaseId, cohort: &CohortId) -> Option<ReleaseId> {
     let is_there = |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| it.body.linked && it.body.cohort == *cohort);
-    Some(target.clone()).filter(is_there).or_else(|| copies(catalog, target).into_iter().find(is_there))
+    let added =
+        || target_copy::missing_in(catalog, &catalog.releases().get(target).filter(|_| version >= SAFE_DEFAULTS)?.body, cohort);
+    let existing = Some(target.clone()).filter(is_there).or_else(|| copies(catalog, target).into_iter().find(is_there));
+    existing.or_else(|| Some(added()?.id))
 }
 
 /// Why a proposed command would be refused now, if it is a rollback.

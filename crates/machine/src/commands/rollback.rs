@@ -6,12 +6,13 @@ use tidegate_model::{
     Transition, Verb,
 };
 
-use super::{rule, transition};
+use super::{rule, target_copy, transition};
 use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::limits::GUARDED_PRODUCTS_MAX;
 use crate::rejection::{Cause, Code};
 use crate::rollback::{self, Plan, Refusal, Target};
+use crate::settings::SAFE_DEFAULTS;
 use crate::state::State;
 
 pub(super) fn execute(edit: &mut Edit, command: &Rollback) -> Result<(), Cause> {
@@ -109,13 +110,18 @@ fn apply(edit: &mut Edit, plan: &Plan, reason: Option<&String>, acknowledge: boo
     {
         edit.put(target, BumpRevision::Yes);
     }
+    if edit.settings.cluster_version >= SAFE_DEFAULTS {
+        target_copy::add_missing(edit, plan);
+    }
     for id in &plan.releases {
         let family = |edit: &Edit| -> Vec<Release> {
             let own = edit.release(id).map(|stored| stored.body.clone());
             own.iter().flat_map(|own| follows::copies(edit, own)).chain(own.clone()).collect()
         };
         let before = family(edit);
-        let target = edit.release(id).and_then(|it| rollback::target_in(edit.before(), &plan.target, &it.body.cohort));
+        let target = edit
+            .release(id)
+            .and_then(|it| rollback::target_in(edit.settings.cluster_version, edit.before(), &plan.target, &it.body.cohort));
         // A withdrawn release that stayed required would keep its former devices from the fix.
         let verb =
             Verb::Withdraw { revert_to: target.or(Some(plan.target.clone())), revert_share: Ppm::EVERYBODY, open_barrier: true };

@@ -24,7 +24,7 @@ pub(super) fn adopt(edit: &mut Edit, items: &[Item<'_>]) -> Result<(), Cause> {
             former.entry(cohort).or_insert(latest);
         }
     }
-    adopted.iter().for_each(|spec| complete(edit, spec));
+    adopted.iter().for_each(|spec| complete(edit, &spec.id));
     let edges = edges(edit, &adopted)?;
     for (from, to) in &edges {
         graph::point_to(edit, from, to);
@@ -34,8 +34,8 @@ pub(super) fn adopt(edit: &mut Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     former.iter().try_for_each(|(cohort, latest)| check_latest(edit, cohort, latest.as_ref()))
 }
 
-fn complete(edit: &mut Edit, spec: &ReleaseSpec) {
-    let Some(release) = edit.release(&spec.id) else { return };
+pub(crate) fn complete(edit: &mut Edit, id: &ReleaseId) {
+    let Some(release) = edit.release(id) else { return };
     let mut release = release.body.clone();
     release.linked = true;
     release.rollout.state = RolloutState::Completed;

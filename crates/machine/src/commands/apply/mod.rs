@@ -5,7 +5,7 @@
 
 mod gate_rules;
 mod kinds;
-mod links;
+pub(super) mod links;
 pub(super) mod merge;
 mod policy;
 mod versions;

@@ -9,7 +9,7 @@ use crate::follows;
 use crate::lifecycle::{Action, Step};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
-use crate::settings::EXPOSURE_RULES;
+use crate::settings::{EXPOSURE_RULES, SAFE_DEFAULTS};
 
 /// Withdraws a release. Repeating it only updates the options.
 pub(super) fn withdraw(
@@ -62,7 +62,7 @@ impl Options {
     }
 }
 
-/// Withdraws a copy, reverting to the copy of the revert target if that is live. The first withdrawal leaves an already withdrawn
+/// Withdraws a copy, reverting to the copy of the revert target if that is available. The first withdrawal leaves an already withdrawn
 /// copy unchanged.
 fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first: bool, reason: &str) {
     match copy.rollout.state {
@@ -74,7 +74,8 @@ fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first
     let copy_of = |to: &ReleaseId| {
         let id = ReleaseId::new(&follows::copy_name(to, &copy.cohort)).ok()?;
         let to = edit.release(&id)?;
-        (to.body.cohort == copy.cohort && is_live(&to.body)).then_some(id)
+        let is_superseded = edit.settings.cluster_version >= SAFE_DEFAULTS && withdrawal::is_superseded_healthy(&to.body);
+        (to.body.cohort == copy.cohort && (is_live(&to.body) || is_superseded)).then_some(id)
     };
     let revert_to = options.revert_to.as_ref().and_then(copy_of);
     let revert_share = if revert_to.is_some() { options.revert_share } else { Ppm::EVERYBODY };

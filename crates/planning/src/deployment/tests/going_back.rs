@@ -89,6 +89,38 @@ fn an_environment_follows_a_revert_to_a_release_from_before_its_cohort() {
     }
 }
 
+impl Cluster {
+    fn roll_back(&mut self, release: &str, to: Option<&str>) {
+        let (catalog, to) = (self.catalog(), to.map(str::to_owned));
+        let options = crate::rollback::Options { to, acknowledge: true, reason: None };
+        let plan = crate::rollback::plan(catalog, &catalog.releases()[release].body, &options);
+        plan.way_back.unwrap();
+        self.run(plan.command.unwrap()).unwrap();
+    }
+}
+
+#[test]
+fn a_rollback_takes_an_environment_to_a_version_of_which_its_cohort_got_no_copy() {
+    let versions = Vec::from_iter((0..10).map(|minor| format!("1.{minor}.0")));
+    let too_old = Cluster::with_versions(&Vec::from_iter(versions.iter().map(String::as_str))).split();
+    let mut superseded = Cluster::with_versions(&["0.9.0"]);
+    superseded.deploy(NewRelease { stages: None, ..to("1.0.0", "prod") });
+    superseded.deploy(NewRelease { supersede: true, ..to("2.0.0", "prod") });
+    superseded.transition("web-2.0.0", ADVANCE);
+    superseded.deploy(to("3.0.0", "prod"));
+    for mut cluster in [too_old, superseded] {
+        assert!(!cluster.catalog().releases().contains_key("web-1.0.0@prod"));
+        cluster.roll_back("web-prod-3.0.0", None);
+        for _ in 0..2 {
+            cluster.roll_back("web-2.0.0", Some("1.0.0"));
+            assert_eq!(["3.0.0", "2.0.0", "1.0.0"].map(|runs| cluster.offer("m1", "prod", runs)), ["1.0.0", "1.0.0", "-"]);
+            assert_eq!(cluster.offer("m1", "prod", "0.0.0"), "1.0.0");
+        }
+        cluster.deploy(to("4.0.0", "prod"));
+        assert_eq!(cluster.offer("m1", "prod", "1.0.0"), "4.0.0");
+    }
+}
+
 #[test]
 fn recalling_a_required_release_warns_that_it_strands_older_devices() {
     use tidegate_model::{Bundle, BundleState, Document, Spec};

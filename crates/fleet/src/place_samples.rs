@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::OrdSet;
-use tidegate_model::{CohortId, DeviceKey};
+use tidegate_model::{CohortId, DeviceFacts, DeviceKey, environment};
 
 use crate::limits::FIT_SAMPLE_ROWS;
 use crate::row_hash::hash;
@@ -22,6 +22,21 @@ impl std::fmt::Display for Place {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.cohort.as_ref().map_or("no cohort", CohortId::as_str))?;
         self.environment.iter().try_for_each(|name| write!(f, " (env={name})"))
+    }
+}
+
+/// What all its devices have in common.
+impl DeviceFacts for Place {
+    fn key(&self) -> Option<&str> {
+        None
+    }
+
+    fn attribute(&self, name: &str) -> Option<&str> {
+        self.environment.as_deref().filter(|_| name == environment::ATTRIBUTE)
+    }
+
+    fn has_tag(&self, _: &str) -> bool {
+        false
     }
 }
 

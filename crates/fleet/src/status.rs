@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{Reason, Snapshot};
 use tidegate_model::{
-    Catalog, CohortId, DeviceKey, Product, Release, ReleaseId, RolloutState, Timestamp, board, environment, version_of,
+    Catalog, CohortId, DeviceKey, Product, Release, ReleaseId, RolloutState, Timestamp, board, environment, policy_of,
+    reinstatement, version_of,
 };
 
 use crate::census::{Census, Condition, Signs};
@@ -56,6 +57,8 @@ tidegate_model::named_enum! {
         Unhealthy = "DEVICES_UNHEALTHY",
         /// None meets the requirements of the desired version.
         FitsNoDevice = "FITS_NO_DEVICE",
+        /// A rollback has led to a version that never passed its gates, so devices on older ones are not offered it.
+        Unproven = "VERSION_UNPROVEN",
     }
 }
 
@@ -82,14 +85,22 @@ impl FleetStatus {
             let key = (&group.cohort, &group.environment, &group.runs, group.signs.condition(product, now));
             *counted.entry(key).or_default() += devices;
         }
+        let mut unproven = BTreeMap::<_, u64>::new();
         for ((cohort, environment, runs, condition), devices) in counted {
             let desired = cohort.as_ref().and_then(|id| desired(catalog, graphs.get(id)?, environment.as_deref()));
             let parent = cohort.as_ref().map(|id| board::without_board(catalog, &product.id, id).clone());
-            let row = places.entry(Place { cohort: parent, environment: environment.clone() }).or_default();
-            let installed = runs.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| name(catalog, &stored.body));
-            *row.count(condition, installed.is_some() && installed == desired) += devices;
+            let place = Place { cohort: parent, environment: environment.clone() };
+            let row = places.entry(place.clone()).or_default();
+            let installed = runs.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
+            let runs_desired = installed.zip(desired).is_some_and(|(own, desired)| name(catalog, own) == name(catalog, desired));
+            *row.count(condition, runs_desired) += devices;
+            let stays =
+                condition == Condition::Healthy && !runs_desired && installed.is_none_or(|it| it.rollout.revert_to.is_none());
+            if let Some(desired) = desired.filter(|it| stays && is_unproven(catalog, it, &place)) {
+                *unproven.entry((place, name(catalog, desired))).or_default() += devices;
+            }
             if condition != Condition::Departed {
-                row.desired.extend(desired.map(str::to_owned));
+                row.desired.extend(desired.map(|it| name(catalog, it).to_owned()));
                 *releases.entry((cohort.clone(), runs.clone())).or_default() += devices;
             }
         }
@@ -98,10 +109,17 @@ impl FleetStatus {
             let parent = board::without_board(catalog, &product.id, cohort);
             if !inhabited.contains(parent) {
                 let row = places.entry(Place { cohort: Some(parent.clone()), environment: None }).or_default();
-                row.desired.extend(desired(catalog, graph, None).map(str::to_owned));
+                row.desired.extend(desired(catalog, graph, None).map(|it| name(catalog, it).to_owned()));
             }
         }
-        let findings = findings(&places, census, (snapshot, fleet_state), product, now);
+        let mut findings = findings(&places, census, (snapshot, fleet_state), product, now);
+        findings.extend(unproven.into_iter().map(|((place, version), devices)| {
+            let message = format!(
+                "{} {version} in {place} never passed its gates, so devices on older versions do not update to it. Next: deploy a new version",
+                product.id
+            );
+            Finding { cause: Cause::Unproven, place, devices, message }
+        }));
         Some(Self { as_of, places, releases, findings })
     }
 }
@@ -139,7 +157,7 @@ fn newest_first<'c>(catalog: &'c Catalog, product: &Product) -> BTreeMap<&'c Coh
 }
 
 /// The newest version that was deployed to an environment and not withdrawn, or the one that a rollback leads to.
-fn desired<'c>(catalog: &'c Catalog, graph: &[&'c Release], environment: Option<&str>) -> Option<&'c str> {
+fn desired<'c>(catalog: &'c Catalog, graph: &[&'c Release], environment: Option<&str>) -> Option<&'c Release> {
     let is_for_it = |release: &Release| {
         let mut stages = catalog.policies().get(&release.id).into_iter().flat_map(|policy| &policy.body.stages).peekable();
         let admits = |names: &BTreeSet<String>| environment.is_some_and(|name| names.contains(name));
@@ -157,11 +175,17 @@ fn desired<'c>(catalog: &'c Catalog, graph: &[&'c Release], environment: Option<
         // Devices that go back update again to a release in between, unless that is paused.
         let is_skipped = way_back.is_some() && !is_way_back && release.rollout.state == RolloutState::Paused;
         if is_live(release) && !is_skipped || is_way_back && can_revert_to(catalog, release) {
-            return Some(name(catalog, release));
+            return Some(release);
         }
         way_back = way_back.filter(|_| !is_way_back).or(release.rollout.revert_to.as_ref());
     }
     None
+}
+
+/// Whether the target of a rollback was superseded before it had passed its gates for a whole place.
+fn is_unproven(catalog: &Catalog, target: &Release, place: &Place) -> bool {
+    target.rollout.state == RolloutState::RolledBack
+        && !reinstatement::had_passed_for(target, &policy_of(catalog, &target.id), place)
 }
 
 fn name<'c>(catalog: &'c Catalog, release: &'c Release) -> &'c str {

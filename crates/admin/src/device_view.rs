@@ -62,7 +62,7 @@ impl Admin {
         let replay = admin::CheckForUpdateRequest { check, at_ms: Some(now.as_millis()), protocol: view.protocol.clone() };
         view.decision = self.check_for_update(caller, replay).await?.decision;
         if events > 0 {
-            (view.events, view.last_error) = self.device_events(caller, &product.id, key, events.min(DEVICE_EVENTS_MAX)).await?;
+            view.events = self.device_events(caller, &product.id, key, events.min(DEVICE_EVENTS_MAX)).await?;
         }
         Ok(view)
     }
@@ -112,6 +112,11 @@ fn stored(
         protocol: last_check.report.updater.map(|updater| updater.as_str().to_owned()).unwrap_or_default(),
         last_check: Some(check_out(&product.id, known.key, last_check)),
         device: Some(device),
+        last_error: known.seen.and_then(|seen| seen.history.last_error.as_deref()).map(|last| admin::RecordedEvent {
+            position: 0,
+            taken_in_at_ms: last.ingested_at.as_millis(),
+            event: Some(tidegate_events::write_event(last.event.clone())),
+        }),
         ..admin::DeviceView::default()
     }
 }

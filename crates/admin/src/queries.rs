@@ -6,7 +6,7 @@ use std::future::ready;
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
 use tidegate_controller::scans::{
-    Found, Hit, Inputs, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan, failed_devices,
+    Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan, UncodedFailures,
 };
 use tidegate_fleet::KnownDevice;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
@@ -90,39 +90,24 @@ impl Admin {
         Ok(stream::try_unfold(first, next).boxed())
     }
 
-    /// The newest `count` archived events of a device, oldest first, and its last failure or crash.
+    /// The newest `count` archived events of a device, oldest first.
     pub(crate) async fn device_events(
         &self,
         caller: &Caller,
         product: &ProductId,
         key: &DeviceKey,
         count: usize,
-    ) -> Result<(Vec<admin::RecordedEvent>, Option<admin::RecordedEvent>)> {
+    ) -> Result<Vec<admin::RecordedEvent>> {
         let stepper = self.authorize_for(caller, Action::ReadFleet, Some(product.as_str()))?.scans.stepper.clone();
         let filter =
             admin::EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..Default::default() };
-        let (mut newest, mut last_error) = (Vec::new(), None);
+        let mut newest = Vec::new();
         read_archive(&stepper, &filter, |events| {
-            events.iter().for_each(|recorded| update_last_error(&mut last_error, recorded));
             newest.extend(events);
             newest.drain(..newest.len().saturating_sub(count));
         })
         .await?;
-        Ok((newest, last_error))
-    }
-}
-
-/// A Mender client sends its log after the failure, and that arrives as an offer with a message.
-fn update_last_error(last_error: &mut Option<admin::RecordedEvent>, recorded: &admin::RecordedEvent) {
-    let Some(event) = &recorded.event else { return };
-    match (event.kind(), last_error.as_mut().and_then(|last| last.event.as_mut())) {
-        (InstallEventKind::Failed | InstallEventKind::RolledBackLocally | InstallEventKind::Crashed, _) => {
-            *last_error = Some(recorded.clone());
-        }
-        (InstallEventKind::Offered, Some(error)) if error.release == event.release && error.message.is_empty() => {
-            error.message.clone_from(&event.message);
-        }
-        _ => {} // No other event says why an update has failed.
+        Ok(newest)
     }
 }
 
@@ -135,7 +120,7 @@ fn products(view: &View, query: &Query) -> Vec<ProductId> {
         .collect()
 }
 
-/// Only a search for failures pays for reading their codes from the archive.
+/// Builds before cluster version 9 kept the codes of failures only in the archive. Only a search for failures pays for reading those.
 async fn matcher(stepper: &Stepper, query: Query, products: Vec<ProductId>) -> Result<Matcher> {
     let mut errors: BTreeMap<_, (u64, String)> = BTreeMap::new();
     let filters = if query.is_for_failures() { failure_filters(stepper, &query, products.clone()).await? } else { Vec::new() };
@@ -158,19 +143,20 @@ async fn matcher(stepper: &Stepper, query: Query, products: Vec<ProductId>) -> R
     Ok(Matcher::new(query, products, errors.into_iter().map(|(device, (_, code))| (device, code)).collect()))
 }
 
-/// The filters that find all failures: one for each failed device, unless reading the whole archive is cheaper.
+/// The filters that find the failures without a stored code: one for each device, unless reading the whole archive is cheaper.
 async fn failure_filters(stepper: &Stepper, query: &Query, products: Vec<ProductId>) -> Result<Vec<admin::EventFilter>> {
     let archived = stepper.events.newest_position().saturating_sub(stepper.events.archive.before_oldest());
     let max = usize::try_from(archived / DEVICE_SEARCH_COST_EVENTS).unwrap_or(usize::MAX).saturating_add(1);
-    let of_devices = move |Inputs { catalog, fleet_state, .. }: Inputs<'_>| {
-        let of_product = |product: &ProductId| {
-            let product_filter = admin::EventFilter { product: Some(product.to_string()), ..Default::default() };
-            let keys = failed_devices(catalog, fleet_state, product, (None, max + 1)).into_iter();
-            keys.map(move |key| admin::EventFilter { device: Some(key.to_string()), ..product_filter.clone() })
-        };
-        Vec::from_iter(products.iter().flat_map(of_product).take(max + 1))
-    };
-    let (filters, _) = stepper.step(of_devices).await?;
+    let (mut filters, mut scan) = (Vec::new(), Some(UncodedFailures::new(products)));
+    while let Some(mut own) = scan.take().filter(|_| filters.len() <= max) {
+        let ((own, devices), _) = stepper.step(move |inputs| own.step(inputs).map(|devices| (own, devices)).unzip()).await?;
+        scan = own;
+        filters.extend(devices.into_iter().flatten().map(|(product, key)| admin::EventFilter {
+            product: Some(product.to_string()),
+            device: Some(key.to_string()),
+            ..Default::default()
+        }));
+    }
     let product = query.product.as_ref().map(ProductId::to_string);
     let of_kind =
         |kind: InstallEventKind| admin::EventFilter { product: product.clone(), kind: kind.into(), ..Default::default() };

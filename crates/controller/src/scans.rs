@@ -8,6 +8,7 @@ mod rollback;
 mod search;
 mod status;
 mod timeline;
+mod uncoded;
 
 use tidegate_model::{Catalog, Timestamp};
 
@@ -17,6 +18,7 @@ pub use self::rollback::{Return, Returns, RollbackScan};
 pub use self::search::{Found, Hit, Matcher, Query, Search, SortBy};
 pub use self::status::{DeviceStatus, failed_devices, failed_releases};
 pub use self::timeline::{ModelOutcomes, Point, Timeline, TimelineScan};
+pub use self::uncoded::UncodedFailures;
 use tidegate_fleet::FleetState;
 
 /// What a step reads.

@@ -227,6 +227,42 @@ fn the_desired_version_after_a_rollback_is_its_target_also_if_that_was_supersede
 }
 
 #[test]
+fn devices_that_stay_behind_an_unproven_target_of_a_rollback_need_attention() {
+    for has_passed in [false, true] {
+        let mut runner = Runner::new();
+        runner.apply(vec![Spec::Policy(staged("r1", vec![stage("canary", Exposure::Count(1), None)]))]).act("r1", PUBLISH);
+        if has_passed {
+            runner.act_because("r1", Verb::Complete, "test");
+        }
+        runner.act("r1", Verb::Pause).act("r2", SUPERSEDE);
+        check(&mut runner, "old", "0.0.0", &[], None);
+        check(&mut runner, "bad", "2.0.0", &[], None);
+        roll_back(&mut runner, "r2", Some("r1"), true).unwrap();
+        assert_eq!(runner.decision("old", &[]).ends_with("r1"), has_passed);
+        let findings = Vec::from_iter(status(&runner).findings.iter().map(|it| (it.cause, it.devices)));
+        assert_eq!(findings, Vec::from_iter((!has_passed).then_some((Cause::Unproven, 1))));
+    }
+}
+
+#[test]
+fn the_last_error_outlasts_a_success_and_takes_a_log_that_follows_it() {
+    let mut runner = completed();
+    let mut report = |id: &str, kind, code: &str, message: &str| {
+        let (code, message) = (code.to_owned(), message.to_owned());
+        let event = tidegate_fleet::Event { code, message, ..crate::support::event(id, "d1", "r1", kind, runner.now) };
+        runner.ingest(&event);
+        let seen = runner.fleet_state.device(&os(), &key("d1")).unwrap();
+        seen.history.last_error.as_ref().map(|last| format!("{}: {}", last.event.code, last.event.message))
+    };
+    assert_eq!(report("e1", EventKind::Offered, "", "hello"), None);
+    assert_eq!(report("e2", EventKind::Failed, "E_FLASH", "").unwrap(), "E_FLASH: ");
+    assert_eq!(report("e3", EventKind::Offered, "", "bad block").unwrap(), "E_FLASH: bad block");
+    assert_eq!(report("e4", EventKind::Offered, "", "again").unwrap(), "E_FLASH: bad block");
+    assert_eq!(report("e5", EventKind::Succeeded, "", "").unwrap(), "E_FLASH: bad block");
+    assert_eq!(report("e6", EventKind::Crashed, "SIGSEGV", "at 0x0").unwrap(), "SIGSEGV: at 0x0");
+}
+
+#[test]
 fn a_version_that_a_rollback_has_skipped_is_desired_once_it_is_resumed() {
     let mut runner = completed();
     runner.act("r2", PUBLISH).act_because("r2", Verb::Complete, "test").act("r1", Verb::Pause);

@@ -139,3 +139,33 @@ fn a_search_for_failures_reads_only_the_failed_devices_and_each_once() {
     assert_eq!(std::iter::from_fn(|| search.step(inputs)).count(), 1, "full steps");
     assert_eq!(search.output().by_status, [(DeviceStatus::Failed, failed as u64)].into());
 }
+
+#[test]
+fn a_search_by_code_needs_the_archive_only_for_the_failures_that_an_earlier_build_stored() {
+    use tidegate_controller::scans::{Inputs, Matcher, Query, Scan as _, Search, SortBy, UncodedFailures};
+    use tidegate_fleet::rows::{Attempt, FleetRow};
+    let (mut runner, os) = (Runner::new(), crate::support::os());
+    let failed = tidegate_controller::limits::QUERY_STEP_ROWS + 5;
+    (0..failed).for_each(|device| _ = runner.notes(device, "r0", EventKind::Failed, ["E_FLASH", "E_BOOT", ""][device % 3]));
+    let last = runner.fleet_state.devices(&os, None).last().unwrap().0;
+    let mut fleet_state = tidegate_fleet::FleetState::new();
+    for row in runner.fleet_state.rows() {
+        let row = match row {
+            FleetRow::Attempt(id, key, it) if key == last => FleetRow::Attempt(id, key, Attempt { error_code: None, ..it }),
+            other => other,
+        };
+        fleet_state.restore(row).unwrap();
+    }
+    let inputs = Inputs { catalog: runner.state.catalog(), fleet_state: &fleet_state, now: runner.now };
+    let mut uncoded = UncodedFailures::new(vec![os.clone()]);
+    assert_eq!(Vec::from_iter(std::iter::from_fn(|| uncoded.step(inputs)).flatten()), [(os.clone(), last.clone())]);
+    let count = |code: &str| {
+        let archived = [((os.clone(), last.clone()), "E_OLD".to_owned())].into();
+        let matcher = Matcher::new(Query { error: Some(code.to_owned()), ..Query::default() }, vec![os.clone()], archived);
+        let mut search = Search::new(matcher, SortBy::Key, false);
+        while search.step(inputs).is_some() {}
+        search.output().by_status.values().sum::<u64>()
+    };
+    assert_eq!(count("E_OLD"), 1);
+    assert!((failed / 3 - 1..=failed / 3 + 1).contains(&(count("flash") as usize)));
+}

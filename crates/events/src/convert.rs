@@ -47,8 +47,8 @@ pub fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, I
     })
 }
 
-/// Converts an event that the leader inferred from a sighting.
-pub(crate) fn write_event(event: Event) -> device::InstallEvent {
+/// The inverse of [`read_event`].
+pub fn write_event(event: Event) -> device::InstallEvent {
     device::InstallEvent {
         event_id: event.event_id,
         product: event.product.to_string(),

@@ -1,13 +1,17 @@
 //! Encodes and decodes the parts of devices and attempts that the event log and the fleet store have in common.
 
+use std::sync::Arc;
+
 use tidegate_fleet::Report;
 use tidegate_fleet::rows::{Attempt, Moment, Outcome};
 use tidegate_fleet::{Checks, Ending};
-use tidegate_fleet::{History, MetricSeries, Metrics, Sample, Skip};
+use tidegate_fleet::{History, LastError, MetricSeries, Metrics, Sample, Skip};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::{Invalid, ReleaseId, Span, Timestamp, Updater};
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_proto::storage::v1 as storage;
+
+use crate::convert::{read_event, write_event};
 
 pub(crate) fn report_out(report: &Report, is_outdated: bool) -> storage::DeviceReport {
     let Report { release, bundle, version, security_epoch, group, updater } = report.clone();
@@ -55,12 +59,18 @@ pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
     (stored.has_refused, stored.previous) = (history.has_refused, release_out(history.previous.as_ref()));
     stored.metrics_since_ms = history.metrics.since.map(Timestamp::as_millis);
     stored.metrics = history.metrics.series.iter().map(series_out).collect();
+    if let Some(LastError { ingested_at, event }) = history.last_error.as_deref() {
+        (stored.last_error, stored.last_error_at_ms) = (Some(write_event(event.clone())), ingested_at.as_millis());
+    }
     (*history != History::default()).then_some(stored)
 }
 
 pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
     let stored = stored.unwrap_or_default();
+    let ingested_at = Timestamp::from_millis(stored.last_error_at_ms);
+    let last_error = stored.last_error.and_then(|event| read_event(event, ingested_at).ok());
     History {
+        last_error: last_error.map(|event| Arc::new(LastError { ingested_at, event })),
         last_crash_at: stored.last_crash_at_ms.map(Timestamp::from_millis),
         crashed_before: stored.crashed_before_ms.map(Span::from_millis),
         earlier_crash_at: stored.earlier_crash_at_ms.map(Timestamp::from_millis),
@@ -126,6 +136,7 @@ pub(crate) fn attempt_out(attempt: Attempt) -> storage::Attempt {
         rebooted_at_ms: attempt.rebooted_at.map(Timestamp::as_millis),
         is_deferred: attempt.is_deferred,
         crashes: attempt.crashes.into_iter().filter_map(moment_out).collect(),
+        error_code: attempt.error_code.map(String::from),
     }
 }
 
@@ -158,6 +169,7 @@ pub(crate) fn attempt_in(attempt: storage::Attempt) -> Result<Attempt, String> {
         rebooted_at: attempt.rebooted_at_ms.map(Timestamp::from_millis),
         is_deferred: attempt.is_deferred,
         crashes: attempt.crashes.into_iter().map(|crash| moment_in(Some(crash))).collect::<Result<_, String>>()?,
+        error_code: attempt.error_code.map(Box::from),
     })
 }
 

@@ -85,7 +85,7 @@ mod usage;
 mod verification;
 mod write_path;
 
-pub use convert::read_event;
+pub use convert::{read_event, write_event};
 pub use counting::CountedStatus;
 pub use downgrades::{Downgrade, SignedDowngrades};
 pub use erasures::Erasures;

@@ -211,9 +211,19 @@ fn entries_of_the_first_format_are_read() {
     assert_eq!(storage::EventLogEntry::decode(&messages[0][..]).unwrap(), sample_entry(), "every field is still there");
 }
 
-/// Clears the products of ids, and the fields that adaptive gates added.
+/// Clears the errors, which builds before cluster version 9 did not store.
+fn without_errors(mut row: FleetRow) -> FleetRow {
+    match &mut row {
+        FleetRow::Seen(_, _, seen) => seen.history.last_error = None,
+        FleetRow::Attempt(_, _, attempt) => attempt.error_code = None,
+        _ => {} // These are as they were.
+    }
+    row
+}
+
+/// Also clears the products of ids, and the fields that adaptive gates added.
 fn without_adaptive_fields(row: FleetRow) -> FleetRow {
-    match row {
+    match without_errors(row) {
         FleetRow::Id(_, id) => FleetRow::Id(None, id),
         FleetRow::Seen(product, device, seen) => {
             FleetRow::Seen(product, device, Seen { offered_at: None, crashed_at: None, ..seen })
@@ -441,7 +451,7 @@ fn removals_and_erasures_of_the_second_format_are_read() {
     let state = codec::decode_snapshot(&mut stored, CLUSTER, &mut |_| {}).map_err(|error| error.to_string()).unwrap().state;
     assert_eq!(
         (state.fleet_state.rows().collect::<Vec<_>>(), &state.erasures),
-        (applied.fleet_state.rows().collect(), &applied.erasures)
+        (applied.fleet_state.rows().map(without_errors).collect(), &applied.erasures)
     );
     let os = ProductId::new("os").unwrap();
     let is_known = |device| state.fleet_state.last_sighting(&os, &DeviceKey::new(device).unwrap()).is_some();
@@ -484,6 +494,23 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
         for stored in [frozen(name, || records_of(state.clone())), records_of(state.clone())] {
             assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == seen));
         }
+    }
+}
+
+#[test]
+fn the_last_error_and_the_code_of_an_attempt_are_read_from_a_snapshot() {
+    let entry = codec::decode_entry(&sample_entry().encode_to_vec()).unwrap();
+    let (event, about) = entry.events.into_iter().find(|(_, about)| about.is_some()).unwrap();
+    let (code, message) = ("E_FLASH".to_owned(), "bad block".to_owned());
+    let event = tidegate_fleet::Event { kind: EventKind::Failed, code, message, ..event };
+    let mut state = LogState::default();
+    state.fleet_state.record(&event, about.as_ref(), at(4));
+    for stored in [frozen("event-state-last-error-v1.bin", || records_of(state.clone())), records_of(state.clone())] {
+        let restored = read(stored, CLUSTER).unwrap().0;
+        let last = restored.device(&event.product, &event.device).unwrap().history.last_error.clone().unwrap();
+        assert_eq!((last.ingested_at, &last.event), (at(4), &event));
+        let attempt = restored.attempt(&about.as_ref().unwrap().release, &event.device).unwrap();
+        assert_eq!(attempt.error_code.as_deref(), Some("E_FLASH"));
     }
 }
 

@@ -76,6 +76,8 @@ pub struct Attempt {
     pub is_deferred: bool,
     /// Its first crash or unexpected restart on the release, and the last two.
     pub crashes: Vec<Moment>,
+    /// The last code among its failures, which is empty if none had one; absent in older stored formats.
+    pub error_code: Option<Box<str>>,
 }
 
 impl Attempt {
@@ -109,6 +111,9 @@ impl Attempt {
         }
         if let Some(ending) = kind.ending() {
             self.rebooted_at = None;
+            if ending.is_failure() && (self.error_code.is_none() || !event.code.is_empty()) {
+                self.error_code = Some(event.code.as_str().into());
+            }
             self.record_outcome(Outcome { ending, at: plausible(at, ingested.at), ingested, stage, is_download_error });
         }
     }
@@ -150,6 +155,7 @@ impl Attempt {
     pub(crate) fn clear_failures(&mut self) {
         self.failures.clear();
         self.crashes.clear();
+        self.error_code = None;
         self.outcomes.retain(|outcome| !outcome.ending.is_failure());
         if self.outcomes.is_empty() {
             *self = Self::new(self.first_in, self.before.take());

@@ -1,11 +1,13 @@
 //! What a device did before its current update. Gates compare that with what it does afterwards.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tidegate_model::{ReleaseId, Span, Timestamp};
 
 use crate::attempt::Attempt;
 use crate::facts::{SeenFacts, VERSION_ATTRIBUTE};
+use crate::last_error::LastError;
 
 /// Why a device has not installed an offer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +54,8 @@ pub struct History {
     pub replaced: BTreeMap<String, String>,
     /// The numbers that it has reported.
     pub metrics: super::metrics::Metrics,
+    /// What last went wrong; absent in older stored formats.
+    pub last_error: Option<Arc<LastError>>,
 }
 
 impl History {

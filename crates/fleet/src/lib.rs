@@ -26,6 +26,7 @@ pub mod key_range;
 pub mod known;
 pub mod known_devices;
 mod last_check;
+mod last_error;
 mod late_offer;
 mod layered;
 pub mod limits;
@@ -67,6 +68,7 @@ pub use event::{CheckTiming, Ending, Event, EventKind, FailurePhase, IngestResul
 pub use history::{History, Skip};
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
 pub use last_check::LastCheck;
+pub use last_error::LastError;
 pub use metrics::{MetricSeries, Metrics, Sample};
 pub use names::find_devices;
 pub use overdue::next_logged_wait;

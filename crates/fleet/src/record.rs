@@ -157,6 +157,7 @@ impl FleetState {
         if event.kind.ending().is_some() {
             seen.history.has_refused = event.kind == EventKind::Failed && event.code == DOWNGRADE_REFUSED;
         }
+        seen.history.record_error(event, at);
         self.record_stability(event, &mut seen, about, at);
         if let Some(about) = about.filter(|_| matches!(event.kind, EventKind::Succeeded | EventKind::Running)) {
             seen.is_report_outdated |= seen.report.is_some() && seen.runs.as_ref() != Some(&about.release);

@@ -122,6 +122,11 @@ impl Weight for Arc<Seen> {
                 .map_or(0, |it| size_of_val(&**it) + it.release.bytes() + it.bundle.bytes() + it.version.bytes())
             + size_of_val(&self.open_attempts[..])
             + self.history.replaced.iter().map(|(name, value)| name.bytes() + value.bytes()).sum::<usize>()
+            + self
+                .history
+                .last_error
+                .as_ref()
+                .map_or(0, |it| size_of_val(&**it) + it.event.code.bytes() + it.event.message.bytes())
     }
 }
 

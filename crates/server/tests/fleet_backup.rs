@@ -100,6 +100,26 @@ async fn a_restore_keeps_the_fleet_state_and_reuses_no_revision_or_position() {
     stop(vec![second, first]).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_keeps_the_last_error_of_a_device() {
+    let layout = Layout::new(1);
+    let ((running, clients), path) = (start_with_fleet(&layout).await, layout.data("backup"));
+    let (kind, code, message) = (InstallEventKind::Failed.into(), "E_FLASH".to_owned(), "bad block".to_owned());
+    clients.record(vec![InstallEvent { kind, code, message, ..events(10..11).remove(0) }]).await.unwrap();
+    fetch(&clients, &path).await;
+    drop(clients);
+    stop(running).await;
+
+    new_epoch::restore(&layout.config(1, "new", 2), &Platform::system(), &path, Options::default()).unwrap();
+    let node = start(layout.config(1, "new", 2)).await;
+    ready(&node).await;
+    let request = admin::DescribeDeviceRequest { name: "d10".to_owned(), ..Default::default() };
+    let views = Clients::to(&node).await.fleet().describe_device(request).await.unwrap().into_inner().devices;
+    let error = views[0].last_error.clone().unwrap().event.unwrap();
+    assert_eq!((&*error.code, &*error.message), ("E_FLASH", "bad block"));
+    stop(vec![node]).await;
+}
+
 /// Verifies a backup, and returns whether it has the files of a fleet store.
 fn has_store_files(path: &Path) -> bool {
     backup::read(&StdVfs, path, &mut |_, _| {}).unwrap();

@@ -81,7 +81,7 @@ pub struct Matcher {
 }
 
 impl Matcher {
-    /// `errors` has the code of each device's last failure, which the evidence does not keep.
+    /// `errors` has the codes of [`UncodedFailures`](super::UncodedFailures).
     #[must_use]
     pub fn new(query: Query, products: Vec<ProductId>, errors: BTreeMap<(ProductId, DeviceKey), String>) -> Self {
         let cursor = if query.is_for_failures() { Cursor::of_failures(products) } else { Cursor::new(products) };
@@ -104,24 +104,24 @@ impl Matcher {
             if !mentions(known, &query.text) || query.version.as_ref().is_some_and(|wanted| !runs(known, wanted)) {
                 return;
             }
-            let has_failed = |release: &ReleaseId| {
+            let failure_at = |release: &ReleaseId| {
                 let counts =
                     |it: &Attempt| it.healthy_since().is_none() && (query.error.is_some() || !it.has_only_failed_to_download());
-                inputs.fleet_state.failed_attempts.contains_key(&(release.clone(), known.key.clone()))
-                    && inputs.fleet_state.attempt(release, known.key).is_some_and(|attempt| counts(&attempt))
+                inputs.fleet_state.failed_attempts.get(&(release.clone(), known.key.clone()))?;
+                inputs.fleet_state.attempt(release, known.key).filter(|attempt| counts(attempt))
             };
-            if !query.failed_on.as_ref().is_none_or(has_failed) {
+            let wanted = query.failed_on.as_ref().map(failure_at);
+            if matches!(wanted, Some(None)) {
                 return;
             }
             exceptions.take_if(|own| own.product != product.id);
             let exceptions = exceptions.get_or_insert_with(|| Exceptions::of(inputs, &product.id));
             let status = exceptions.status(inputs, product, known);
             let name = (product.id.clone(), known.key.clone());
-            let error = (query.failed_on.is_some() || exceptions.unresolved(inputs.fleet_state, known).is_some())
-                .then(|| errors.get(&name))
-                .flatten()
-                .cloned()
-                .unwrap_or_default();
+            let failure = wanted.unwrap_or_else(|| exceptions.unresolved(inputs.fleet_state, known));
+            let code =
+                |failure: &Attempt| failure.error_code.as_deref().map(str::to_owned).or_else(|| errors.get(&name).cloned());
+            let error = failure.as_deref().and_then(code).unwrap_or_default();
             if query.status.is_none_or(|wanted| wanted == status)
                 && query.error.as_ref().is_none_or(|part| contains(&error, part))
             {

@@ -73,7 +73,14 @@ async fn a_store_of_the_first_format_is_read() {
     let files = frozen("fleet-store-v1.bin", || files_of(&written(&stores(old.path()))));
     let loaded = load(new.path(), snapshot, Some(files)).unwrap();
     assert_eq!((loaded.next_index, loaded.fleet_state.counters()), (8, state().fleet_state.counters()));
-    assert_eq!(records_of(loaded), records_of(state()));
+    assert_eq!(records_of(loaded), records_of(first_state()));
+}
+
+/// The same as a build of the first format had it.
+fn first_state() -> LogState {
+    let (state, mut fleet_state) = (state(), tidegate_fleet::FleetState::new());
+    state.fleet_state.rows().for_each(|row| fleet_state.restore(super::without_errors(row)).unwrap());
+    LogState { fleet_state, ..state }
 }
 
 /// A running store with this state.
@@ -105,10 +112,10 @@ fn restore(directory: &Path, records: &[Vec<u8>]) -> Result<LogState, String> {
 async fn a_copy_of_the_files_restores_the_state_without_its_index() {
     let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let current = copy_of(&running(old.path(), state())).unwrap();
-    for records in [frozen("event-state-v4.bin", || current.clone()), current] {
+    for (records, expected) in [(frozen("event-state-v4.bin", || current.clone()), first_state()), (current, state())] {
         let restored = restore(new.path(), &records).unwrap();
         assert_eq!((restored.next_index, restored.fleet_state.counters()), (0, state().fleet_state.counters()));
-        assert_eq!(records_of(restored), records_of(state()));
+        assert_eq!(records_of(restored), records_of(expected));
         let as_rows = codec::decode_snapshot(&mut records.into_iter().map(Ok), CLUSTER, &mut |_| {});
         assert!(as_rows.is_err(), "a reader of rows must not take it for an empty state");
     }

@@ -8849,7 +8849,7 @@ pub struct DescribeDeviceRequest {
     /// Absent: every product that the caller may read.
     #[prost(string, optional, tag = "2")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// The number of recent events, at most 1,000. With 0, there is no last error either.
+    /// The number of recent events, at most 1,000.
     #[prost(uint32, tag = "3")]
     pub events: u32,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -8890,7 +8890,7 @@ pub struct DeviceView {
     /// Oldest first.
     #[prost(message, repeated, tag = "10")]
     pub events: ::prost::alloc::vec::Vec<RecordedEvent>,
-    /// Its last failure, local rollback or crash, also if that is older than `events`.
+    /// Its last failure, local rollback or crash, also if that is older than `events`. It has no position.
     #[prost(message, optional, tag = "11")]
     pub last_error: ::core::option::Option<RecordedEvent>,
 }
@@ -8961,7 +8961,7 @@ pub struct PlaceStatus {
 /// Devices that need attention.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FleetFinding {
-    /// DEVICES_UNHEALTHY or FITS_NO_DEVICE; more may be added.
+    /// DEVICES_UNHEALTHY, FITS_NO_DEVICE or VERSION_UNPROVEN; more may be added.
     #[prost(string, tag = "1")]
     pub cause: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]

@@ -432,6 +432,9 @@ pub struct Attempt {
     /// Time of its first REBOOTING since its last outcome.
     #[prost(int64, optional, tag = "13")]
     pub rebooted_at_ms: ::core::option::Option<i64>,
+    /// The last code among its failures. Empty if none had one.
+    #[prost(string, optional, tag = "14")]
+    pub error_code: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The reported outcome of an attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1107,6 +1110,11 @@ pub struct DeviceHistory {
     /// Whether it began to install the offer that it skipped. Absent: it failed, or may have.
     #[prost(bool, optional, tag = "12")]
     pub began_skipped_offer: ::core::option::Option<bool>,
+    /// Its last failure, local rollback or crash, and when that was ingested.
+    #[prost(message, optional, tag = "13")]
+    pub last_error: ::core::option::Option<super::super::device::v1::InstallEvent>,
+    #[prost(int64, tag = "14")]
+    pub last_error_at_ms: i64,
 }
 /// A number that a device reports. Values are in millionths.
 #[non_exhaustive]

@@ -139,6 +139,10 @@ impl Clients {
         admin::cluster_service_client::ClusterServiceClient::new(self.channel.clone())
     }
 
+    pub fn fleet(&self) -> admin::fleet_service_client::FleetServiceClient<Channel> {
+        admin::fleet_service_client::FleetServiceClient::new(self.channel.clone())
+    }
+
     pub fn objects(&self) -> admin::apply_service_client::ApplyServiceClient<Channel> {
         admin::apply_service_client::ApplyServiceClient::new(self.channel.clone())
     }

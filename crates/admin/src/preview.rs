@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_check::CheckRequest;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
-use tidegate_eligibility::{Snapshot, compile};
+use tidegate_eligibility::{Membership, Request, Snapshot, compile};
 use tidegate_fleet::LastCheck;
-use tidegate_fleet::known::Loaded;
-use tidegate_fleet::{KnownDevice, known_device};
-use tidegate_model::{Command, DeviceKey, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp};
+use tidegate_fleet::known::{Known, Loaded};
+use tidegate_fleet::known_devices::to_known_device;
+use tidegate_model::{
+    CohortId, Command, DeviceKey, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp,
+};
 use tidegate_planning::audience::Audience;
-use tidegate_planning::comparison::FleetComparison;
+use tidegate_planning::comparison::{FleetComparison, assumed_version};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{DryRun, RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
-use crate::known_devices::check_out;
 use crate::scans::{Demand, Scanned};
 
 /// A previewed command.
@@ -80,10 +80,11 @@ impl Admin {
         let fleet_state = node.events.evidence();
         for (product, key) in devices {
             caller.require(Some(product.as_str()))?;
-            let device =
-                catalog.products().get(product).and_then(|stored| known_device(catalog, &fleet_state, &stored.body, key));
-            let last = || LastCheck::of(catalog, &Loaded::find(catalog, &fleet_state, product, key).known());
-            device.iter().for_each(|device| impact.add(product, None, (device, last()), now));
+            let device = Loaded::find(catalog, &fleet_state, product, key);
+            let known = device.known();
+            if let Some(stored) = catalog.products().get(product).filter(|_| known.record.is_some() || known.seen.is_some()) {
+                impact.add(product, None, (&known, Membership::of(catalog, &stored.body).cohort_of(known.record, &known)), now);
+            }
         }
         Ok(Scanned { value: Arc::new(impact.counts), percent: None, as_of: now })
     }
@@ -156,17 +157,17 @@ impl Impact {
         &mut self,
         product: &ProductId,
         target_of: Option<&ReleaseId>,
-        (device, last): (&KnownDevice, LastCheck),
+        (known, cohort): (&Known<'_>, Option<&CohortId>),
         now: Timestamp,
     ) {
-        let (catalog, mut check) = (self.before.catalog(), check_out(product, &device.key, last));
+        let Self { before, after, applied_at, counts } = self;
         // A device that is only registered will report a version.
-        if device.runs.is_none() && device.version.is_none() {
-            check.version = tidegate_planning::comparison::assumed_version(catalog, product, device.cohort.as_ref());
-        }
-        if let Ok(check) = CheckRequest::try_from(check) {
-            self.counts.add(&self.before, &self.after, &check, target_of, now.max(self.applied_at));
-        }
+        let is_unreported = known.seen.is_none_or(|seen| seen.runs.is_none()) && known.unreleased_version().is_none();
+        let assumed = is_unreported.then(|| assumed_version(before.catalog(), product, cohort));
+        LastCheck::replay(before.catalog(), product, known, |request| {
+            let version = assumed.as_ref().map_or(request.version, Option::as_deref);
+            counts.add(before, after, &Request { version, ..request }, target_of, now.max(*applied_at));
+        });
     }
 }
 
@@ -177,8 +178,9 @@ impl Scan for ImpactScan {
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
         let release_of = self.2.finder();
-        self.0.next_devices(inputs, |product, device, last| {
-            self.1.add(product, release_of(product, &device), (&device, last), inputs.now)
+        self.0.next_devices(inputs, |product, known, cohort| {
+            let target_of = if self.2.is_empty() { None } else { release_of(&product.id, &to_known_device(known, cohort)) };
+            self.1.add(&product.id, target_of, (known, cohort), inputs.now);
         })
     }
 

@@ -6,8 +6,9 @@ use std::future::ready;
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
 use tidegate_controller::scans::{
-    Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan, UncodedFailures,
+    Found, Hit, Listing, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan, UncodedFailures,
 };
+use tidegate_events::CountedStatus;
 use tidegate_fleet::KnownDevice;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::admin::v1 as admin;
@@ -16,7 +17,7 @@ use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
-use crate::limits::DEVICE_SEARCH_COST_EVENTS;
+use crate::limits::{DEVICE_SEARCH_COST_EVENTS, SCAN_SMALL_ROWS};
 use crate::scans::{Demand, Scanned, Stepper};
 use crate::view::View;
 
@@ -59,6 +60,13 @@ impl Admin {
         let (products, stepper) = (products(view, &query), node.scans.stepper.clone());
         let rows = products.iter().map(|product| view.fleet_state.usage(product).devices).sum();
         let key = format!("search {query:?} {sort:?} {is_descending} {}", caller.terms.scope());
+        // The counters may lag, so a fleet that is quick to read is read.
+        if rows > SCAN_SMALL_ROWS
+            && (query.is_unconditional(), sort, is_descending) == (true, SortBy::Key, false)
+            && let Some(listing) = listing(&stepper, &products).await?
+        {
+            return node.scans.get(format!("counted {key}"), (demand, rows), ready(Ok(listing))).await;
+        }
         node.scans
             .get(
                 key,
@@ -118,6 +126,16 @@ fn products(view: &View, query: &Query) -> Vec<ProductId> {
         .filter(|product| query.product.as_ref().is_none_or(|wanted| wanted == *product))
         .cloned()
         .collect()
+}
+
+/// `None` until the devices of all these products are counted.
+async fn listing(stepper: &Stepper, products: &[ProductId]) -> Result<Option<Listing>> {
+    let mut counted = Vec::new();
+    for product in products {
+        let CountedStatus::Known(status) = stepper.events.fleet_status(product).await? else { return Ok(None) };
+        counted.push((product.clone(), status));
+    }
+    Ok(Some(Listing::new(&counted)))
 }
 
 /// Builds before cluster version 9 kept the codes of failures only in the archive. Only a search for failures pays for reading those.

@@ -3,6 +3,7 @@
 //! Each step may see newer evidence than the one before. Devices are read in key order, so each counts once.
 
 mod cursor;
+mod listing;
 mod overview;
 mod rollback;
 mod search;
@@ -13,6 +14,7 @@ mod uncoded;
 use tidegate_model::{Catalog, Timestamp};
 
 pub use self::cursor::Cursor;
+pub use self::listing::Listing;
 pub use self::overview::{Overview, OverviewScan, Trouble};
 pub use self::rollback::{Return, Returns, RollbackScan};
 pub use self::search::{Found, Hit, Matcher, Query, Search, SortBy};

@@ -64,7 +64,7 @@ fn status_of(runner: &Runner, census: &Census) -> FleetStatus {
     FleetStatus::of(census, &snapshot(runner), &runner.fleet_state, product, runner.now).unwrap()
 }
 
-fn status(runner: &Runner) -> FleetStatus {
+pub fn status(runner: &Runner) -> FleetStatus {
     let mut census = Census::new(os());
     census.advance(runner.state.catalog(), &runner.fleet_state, runner.now, u64::MAX);
     status_of(runner, &census)
@@ -149,7 +149,7 @@ fn the_last_check_is_replayed_as_it_was_sent_until_a_success_outdates_it() {
     let mut runner = completed();
     let replay = |runner: &Runner| {
         let device = Loaded::find(runner.state.catalog(), &runner.fleet_state, &os(), &key("d1"));
-        LastCheck::of(runner.state.catalog(), &device.known()).reason(&snapshot(runner), ("os", "d1"), runner.now)
+        LastCheck::reason(&snapshot(runner), &os(), &device.known(), runner.now)
     };
     check(&mut runner, "d1", "9.0.0", &[], None);
     assert!(!replay(&runner).is_offer());

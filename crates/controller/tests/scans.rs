@@ -169,3 +169,29 @@ fn a_search_by_code_needs_the_archive_only_for_the_failures_that_an_earlier_buil
     assert_eq!(count("E_OLD"), 1);
     assert!((failed / 3 - 1..=failed / 3 + 1).contains(&(count("flash") as usize)));
 }
+
+#[test]
+fn a_listing_from_the_counters_equals_a_search_of_all_devices() {
+    use tidegate_controller::limits::{QUERY_STEP_ROWS, SEARCH_HITS_MAX};
+    use tidegate_controller::scans::{Inputs, Listing, Matcher, Query, Scan as _, Search, SortBy};
+    use tidegate_model::{Device, DeviceState, HoldKind, HoldScope};
+
+    use crate::support::{device, hold, key, os};
+    let mut runner = Runner::new();
+    runner.sees(0..SEARCH_HITS_MAX, &[]).at(48 * HOUR);
+    let kinds = [EventKind::Failed, EventKind::Failed, EventKind::Succeeded, EventKind::Installing];
+    (500..2 * QUERY_STEP_ROWS + 600).for_each(|number| _ = runner.notes(number, "r0", kinds[number % 4], "E_FLASH"));
+    let held = ["d7", "d500", "d502", "stranger"].map(|name| hold(name, HoldKind::Repair, HoldScope::Device(key(name))));
+    let retired = ["d8", "d504", "unseen"].map(|name| Device { state: DeviceState::Decommissioned, ..device(name, None, &[]) });
+    let records = retired.into_iter().chain([device("registered", None, &[])]);
+    runner.apply(held.map(Spec::Hold).into_iter().chain(records.map(Spec::Device)).collect());
+
+    let inputs = Inputs { catalog: runner.state.catalog(), fleet_state: &runner.fleet_state, now: runner.now };
+    let mut search = Search::new(Matcher::new(Query::default(), vec![os()], Default::default()), SortBy::Key, false);
+    let mut listing = Listing::new(&[(os(), crate::device_record::status(&runner))]);
+    while search.step(inputs).is_some() {}
+    let rows: u64 = std::iter::from_fn(|| listing.step(inputs)).sum();
+    assert!(listing.output() == search.output(), "{:?} {:?}", listing.output().by_status, search.output().by_status);
+    assert_eq!(search.output().by_status.len(), 6);
+    assert!(rows < QUERY_STEP_ROWS as u64 + 100, "{rows}");
+}

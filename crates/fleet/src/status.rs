@@ -235,7 +235,7 @@ fn misfit<'a>(
         if Signs::of(product, known.seen).condition(product, now) != Condition::Healthy {
             continue;
         }
-        match LastCheck::of(catalog, &known).reason(snapshot, (product.id.as_str(), key.as_str()), now) {
+        match LastCheck::reason(snapshot, &product.id, &known, now) {
             reason @ (IncompatibleHardware | IncompatibleOs | IncompatibleFramework | IncompatibleFromVersion) => {
                 first.get_or_insert((reason, key));
             }

@@ -34,6 +34,11 @@ impl Audience {
         Self { after: after.clone(), rollouts: rollouts.collect() }
     }
 
+    /// Whether the change has no running rollout.
+    pub fn is_empty(&self) -> bool {
+        self.rollouts.is_empty()
+    }
+
     /// A function that finds the release which a device is a target of, and does not run yet. Use it for many devices.
     pub fn finder<'a>(&'a self) -> impl Fn(&ProductId, &KnownDevice) -> Option<&'a ReleaseId> {
         let membership =

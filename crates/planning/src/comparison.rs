@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_check::{BorrowedRequest, CheckRequest};
 use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, InvalidState, Rejection, State};
@@ -33,14 +32,12 @@ impl FleetComparison {
         &mut self,
         before: &Snapshot,
         after: &Snapshot,
-        device: &CheckRequest,
+        request: &Request<'_>,
         target_of: Option<&ReleaseId>,
         now: Timestamp,
     ) {
-        let borrowed = BorrowedRequest::from(device);
-        let request = borrowed.as_request();
         self.devices += 1;
-        let (before, after) = (decision(before, &request, now), decision(after, &request, now));
+        let (before, after) = (decision(before, request, now), decision(after, request, now));
         self.later += u64::from(target_of.is_some_and(|release| after.0.as_deref() != Some(release.as_str())));
         *self.moves.entry((before, after)).or_default() += 1;
     }
@@ -192,7 +189,7 @@ mod tests {
     #[test]
     fn a_snapshot_compared_with_itself_changes_nobody() {
         let mut comparison = FleetComparison::default();
-        let device = CheckRequest { product: "os".to_owned(), ..CheckRequest::default() };
+        let device = Request { product: "os", ..Request::default() };
         comparison.add(&Snapshot::empty(), &Snapshot::empty(), &device, None, Timestamp::from_secs(0));
         assert_eq!((comparison.devices, comparison.changed()), (1, 0));
         assert_eq!(comparison.rows(), [(&(None, "UNKNOWN_PRODUCT"), 1, 1)]);

@@ -53,7 +53,8 @@ impl Scan for PreviewScan {
     type Output = Preview;
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
-        self.cursor.next_devices(Inputs { catalog: &self.after, ..inputs }, |_, device, _| {
+        self.cursor.next_devices(Inputs { catalog: &self.after, ..inputs }, |_, known, cohort| {
+            let device = tidegate_fleet::known_devices::to_known_device(known, cohort);
             self.counter.add(&device.key, &device, device.cohort.as_ref(), device.runs.as_ref());
         })
     }

@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 
 use tidegate_eligibility::Membership;
-use tidegate_fleet::LastCheck;
 use tidegate_fleet::census::Signs;
 use tidegate_fleet::known::{Known, Loaded};
-use tidegate_fleet::known_devices::{DeviceFilter, KnownDevice, to_known_device};
+use tidegate_fleet::known_devices::DeviceFilter;
 use tidegate_model::{CohortId, DeviceKey, Product, ProductId};
 
 use super::{Inputs, failed_devices};
@@ -31,11 +30,13 @@ impl Cursor {
         Self { is_for_failures: true, ..Self::new(products) }
     }
 
-    /// Visits the next devices, like [`Scan::step`](super::Scan::step).
-    pub fn next_devices(&mut self, inputs: Inputs<'_>, mut visit: impl FnMut(&ProductId, KnownDevice, LastCheck)) -> Option<u64> {
-        self.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
-            visit(&product.id, to_known_device(known, cohort), LastCheck::of(inputs.catalog, known))
-        })
+    /// Visits the next devices with their cohorts, like [`Scan::step`](super::Scan::step).
+    pub fn next_devices(
+        &mut self,
+        inputs: Inputs<'_>,
+        visit: impl FnMut(&Product, &Known<'_>, Option<&CohortId>),
+    ) -> Option<u64> {
+        self.advance(inputs, &DeviceFilter::default(), visit)
     }
 
     pub(super) fn advance(

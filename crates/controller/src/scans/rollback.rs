@@ -261,8 +261,7 @@ impl Subject {
             let is_unaffected = state == Return::Back && !was_sent_back && !has_own_offer && self.own.iter().all(has_not_tried);
             return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };
-        let reason =
-            LastCheck::of(self.snapshot.catalog(), known).reason(&self.snapshot, (product.id.as_str(), known.key.as_str()), now);
+        let reason = LastCheck::reason(&self.snapshot, &product.id, known, now);
         let is_overdue = |last| self.is_overdue(last, self.patience_with(product, seen), now);
         let state = match reason {
             // It finds out in its window whether the signature allows it now.

@@ -12,7 +12,7 @@ use super::{Cursor, DeviceStatus, Inputs, Scan};
 use crate::limits::SEARCH_HITS_MAX;
 
 /// Conditions that a device must all match.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
     /// Its product.
     pub product: Option<ProductId>,
@@ -31,6 +31,12 @@ pub struct Query {
 }
 
 impl Query {
+    /// Whether all devices of its products match.
+    #[must_use]
+    pub fn is_unconditional(&self) -> bool {
+        *self == Self { product: self.product.clone(), ..Self::default() }
+    }
+
     /// Whether only failed devices can match.
     #[must_use]
     pub fn is_for_failures(&self) -> bool {
@@ -64,7 +70,7 @@ pub struct Hit {
 }
 
 /// The result of a search.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
     /// The first [`SEARCH_HITS_MAX`] matches.
     pub hits: Vec<Hit>,

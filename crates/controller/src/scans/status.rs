@@ -35,6 +35,17 @@ named_enum! {
     }
 }
 
+impl From<Condition> for DeviceStatus {
+    fn from(condition: Condition) -> Self {
+        match condition {
+            Condition::Unhealthy => Self::Unhealthy,
+            Condition::Departed | Condition::Silent => Self::Silent,
+            Condition::Updating => Self::Updating,
+            Condition::Healthy => Self::Healthy,
+        }
+    }
+}
+
 /// The few devices of a product whose status is not in their own row.
 pub(super) struct Exceptions {
     pub(super) product: ProductId,
@@ -58,6 +69,10 @@ impl Exceptions {
         Self { product: product.clone(), failures, held: holds.filter(|hold| hold.is_in_force(now)).filter_map(key).collect() }
     }
 
+    pub(super) fn devices(&self) -> impl Iterator<Item = &DeviceKey> {
+        self.failures.keys().chain(&self.held)
+    }
+
     /// The attempt of the device's last failure, unless it has succeeded since.
     pub(super) fn unresolved(&self, fleet_state: &FleetState, known: &Known<'_>) -> Option<Arc<Attempt>> {
         let (at, release) = self.failures.get(known.key)?;
@@ -77,9 +92,7 @@ impl Exceptions {
             Condition::Unhealthy => DeviceStatus::Unhealthy,
             _ if self.unresolved(fleet_state, known).is_some_and(|it| !it.has_only_failed_to_download()) => DeviceStatus::Failed,
             _ if self.held.contains(known.key) => DeviceStatus::Held,
-            Condition::Departed | Condition::Silent => DeviceStatus::Silent,
-            Condition::Updating => DeviceStatus::Updating,
-            Condition::Healthy => DeviceStatus::Healthy,
+            condition => condition.into(),
         }
     }
 }

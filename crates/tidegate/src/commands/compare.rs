@@ -160,7 +160,13 @@ impl Comparer<'_> {
     async fn flush(&mut self) {
         self.installed.complete(self.client, self.before.catalog(), &mut self.batch).await;
         for device in self.batch.drain(..) {
-            self.counts.add(self.before, self.after, &device, None, self.now);
+            self.counts.add(
+                self.before,
+                self.after,
+                &tidegate_check::BorrowedRequest::from(&device).as_request(),
+                None,
+                self.now,
+            );
             if self.counts.devices.is_multiple_of(PROGRESS_DEVICES) {
                 note(format!("{} devices", self.counts.devices));
             }

@@ -199,6 +199,30 @@ fn a_device_that_waits_for_the_newest_release_gets_no_earlier_one_and_a_withdraw
 }
 
 #[test]
+fn the_earlier_release_is_paced_while_the_newest_is_restricted() {
+    use tidegate_model::{Bundle, BundleState, HoldSpec};
+    let freeze = || HoldSpec { release: Some(release_id("r2")), ..hold("stop", HoldKind::Freeze, HoldScope::Product) };
+    let bundle = |state| vec![Spec::Bundle(Bundle { state, ..crate::support::bundle("b2") })];
+    for way in ["pause", "disable", "freeze", "recall"] {
+        let mut runner = replaced(false);
+        match way {
+            "pause" => runner.act("r2", Verb::Pause),
+            "disable" => runner.act("r2", Verb::Disable),
+            "freeze" => runner.apply(vec![Spec::Hold(freeze())]),
+            _ => runner.apply(bundle(BundleState::Recalled)),
+        };
+        assert_eq!(play(&mut runner, "r1", (100..250, "field"), 6, Rebooting).len(), 10, "{way}");
+        match way {
+            "pause" => runner.act("r2", Verb::Resume { acknowledge: false }),
+            "disable" => runner.act("r2", Verb::Enable),
+            "freeze" => runner.delete(ObjectRef::Hold(freeze().id)),
+            _ => continue,
+        };
+        assert!(!tidegate_model::late_pacing::is_in_force(&runner.release("r1").rollout), "{way}");
+    }
+}
+
+#[test]
 fn a_device_that_cannot_install_the_newest_release_does_not_wait_for_it() {
     let mut second = release(2);
     second.requirement.attributes.insert("board".to_owned(), texts(&["bench"]));

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, Role, TrustChange, identity};
 
 use crate::audit::{AuditRecord, AuditResult, Description, action_on_guards};
-use crate::commands::{attempt, drop_rosters};
+use crate::commands::{attempt, drop_rosters, follow_restrictions};
 use crate::edit::{Changes, Edit};
 use crate::limits;
 use crate::outcome::Outcome;
@@ -193,6 +193,7 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
 
 fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
     review::lapse_with_objects(&mut edit);
+    follow_restrictions(&mut edit);
     drop_rosters(&mut edit, state.settings.cluster_version);
     crate::legacy_held::convert(&mut edit, state.settings.cluster_version);
     edit.commit(state)

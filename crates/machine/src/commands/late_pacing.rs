@@ -1,9 +1,11 @@
 //! Begins and ends the [pacing after the last gate](tidegate_model::late_pacing), and moves it between the releases of a cohort.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Artifact, Exposure, LatePacing, Policy, Release, Rollout, RolloutState, Stored, late_pacing, pacing, waitlist,
+    Artifact, BundleState, Exposure, Hold, HoldScope, LatePacing, Object, ObjectRef, Policy, Release, Rollout, RolloutState,
+    Stored, late_pacing, pacing, waitlist,
 };
 
 use crate::commands::held;
@@ -36,6 +38,9 @@ pub(crate) fn end(rollout: &mut Rollout) {
 /// Lets a release that completes pace the devices in the place of the earlier ones. Devices cannot skip a required one, and some
 /// may suit only an earlier one, so those go on.
 pub(crate) fn replace_earlier(edit: &mut Edit, completed: &Release) {
+    if !is_unrestricted(edit, completed) {
+        return;
+    }
     let is_replaced = |earlier: &Release| {
         late_pacing::is_in_force(&earlier.rollout)
             && earlier.rollout.was_completed
@@ -51,18 +56,14 @@ pub(crate) fn replace_earlier(edit: &mut Edit, completed: &Release) {
     }
 }
 
-/// The reverse, for a release that is about to be withdrawn.
+/// The reverse, for a release that is about to be withdrawn, or has been restricted.
 pub(crate) fn restore_earlier(edit: &mut Edit, withdrawn: &Release) {
     if !withdrawn.rollout.was_completed {
         return;
     }
     let is_restored = |earlier: &Release| {
-        let replaces = |later: &Release| {
-            later.id != withdrawn.id
-                && later.rollout.was_completed
-                && later.rollout.state != RolloutState::RolledBack
-                && suits_devices_of(edit, later, earlier)
-        };
+        let replaces =
+            |later: &Release| later.id != withdrawn.id && is_unrestricted(edit, later) && suits_devices_of(edit, later, earlier);
         earlier.rollout.state != RolloutState::RolledBack
             && earlier.rollout.late_pacing.is_some_and(|pacing| pacing.is_replaced)
             && !successors(edit, earlier).any(|later| replaces(&later.body))
@@ -71,6 +72,40 @@ pub(crate) fn restore_earlier(edit: &mut Edit, withdrawn: &Release) {
         earlier.rollout.late_pacing.iter_mut().for_each(|pacing| pacing.is_replaced = false);
         edit.put(earlier, BumpRevision::No);
     }
+}
+
+/// Moves the pacing if the edit has restricted a completed release, or ended that. Its devices get an earlier one meanwhile.
+pub(crate) fn follow_restrictions(edit: &mut Edit) {
+    let marks = |release: &Release| (release.rollout.state, release.disabled, release.dead_end);
+    let named = edit.changed().flat_map(|(name, before, after)| match (before, after) {
+        (Some(Object::Release(old)), Some(Object::Release(new))) if marks(&old.body) != marks(&new.body) => vec![name.clone()],
+        (Some(Object::Bundle(old)), Some(Object::Bundle(new))) if old.body.state != new.body.state => vec![name.clone()],
+        _ => [before, after].into_iter().flatten().filter(|it| matches!(it, Object::Hold(_))).flat_map(Object::uses).collect(),
+    });
+    let mut releases = BTreeSet::new();
+    for name in named.filter(|name| matches!(name, ObjectRef::Release(_) | ObjectRef::Bundle(_))) {
+        let all = edit.index().users(&name).filter(|_| matches!(name, ObjectRef::Bundle(_))).chain([&name]);
+        releases.extend(all.filter_map(|it| if let ObjectRef::Release(id) = it { Some(id.clone()) } else { None }));
+    }
+    for id in releases {
+        let Some(release) = edit.release(&id) else { continue };
+        if is_unrestricted(edit, &release.body) {
+            replace_earlier(edit, &release.body);
+        } else {
+            restore_earlier(edit, &release.body);
+        }
+    }
+}
+
+/// Whether it is completed, and nothing but a hold on one device keeps it from the devices that it suits.
+fn is_unrestricted(edit: &Edit, release: &Release) -> bool {
+    let names = [ObjectRef::Release(release.id.clone()), ObjectRef::Bundle(release.bundle.clone())];
+    let users = names.iter().flat_map(|name| edit.index().users(name)).filter(|user| matches!(user, ObjectRef::Hold(_)));
+    let mut holds = users.filter_map(|name| edit.stored::<Hold>(name));
+    release.rollout.state == RolloutState::Completed
+        && !(release.disabled || release.dead_end)
+        && edit.bundle(&release.bundle).is_some_and(|bundle| bundle.body.state != BundleState::Recalled)
+        && holds.all(|hold| matches!(hold.body.scope, HoldScope::Device(_)))
 }
 
 fn suits_devices_of(edit: &Edit, later: &Release, earlier: &Release) -> bool {

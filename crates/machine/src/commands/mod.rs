@@ -19,6 +19,7 @@ mod waitlist;
 
 use tidegate_model::{Command, Entry, Invalid, TrustChange};
 
+pub(crate) use self::late_pacing::follow_restrictions;
 pub(crate) use self::retention::drop_rosters;
 pub(crate) use self::rollback::needs_no_review;
 pub(crate) use self::transition::progress::halt;

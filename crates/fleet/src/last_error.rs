@@ -5,7 +5,6 @@ use std::sync::Arc;
 use tidegate_model::Timestamp;
 
 use crate::event::{Ending, Event, EventKind};
-use crate::history::History;
 
 /// A device's last failure, local rollback or crash.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,16 +15,15 @@ pub struct LastError {
     pub event: Event,
 }
 
-impl History {
-    /// A Mender client sends its log after the failure, and that arrives as an offer with a message.
-    pub(crate) fn record_error(&mut self, event: &Event, ingested_at: Timestamp) {
-        if event.kind == EventKind::Crashed || event.kind.ending().is_some_and(Ending::is_failure) {
-            self.last_error = Some(Arc::new(LastError { ingested_at, event: event.clone() }));
-        } else if let Some(last) = self.last_error.as_mut().filter(|_| event.kind == EventKind::Offered)
-            && last.event.release == event.release
-            && last.event.message.is_empty()
-        {
-            Arc::make_mut(last).event.message.clone_from(&event.message);
-        }
+/// Updates the last error of a device with its next event. A Mender client sends its log after the failure, and that arrives as an offer
+/// with a message.
+pub(crate) fn record(last: &mut Option<Arc<LastError>>, event: &Event, ingested_at: Timestamp) {
+    if event.kind == EventKind::Crashed || event.kind.ending().is_some_and(Ending::is_failure) {
+        *last = Some(Arc::new(LastError { ingested_at, event: event.clone() }));
+    } else if let Some(last) = last.as_mut().filter(|_| event.kind == EventKind::Offered)
+        && last.event.release == event.release
+        && last.event.message.is_empty()
+    {
+        Arc::make_mut(last).event.message.clone_from(&event.message);
     }
 }

@@ -8,7 +8,7 @@ use crate::state::{FleetState, ReleaseAttempts};
 use crate::tables::TableId;
 use crate::tally::Tally;
 use crate::totals::Totals;
-use crate::{Attribution, Checks, CrashStats, Seen, Skip, limits, tables, totals};
+use crate::{Attribution, Checks, CrashStats, Seen, Skip, last_error, limits, tables, totals};
 use imbl::OrdSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -157,7 +157,7 @@ impl FleetState {
         if event.kind.ending().is_some() {
             seen.history.has_refused = event.kind == EventKind::Failed && event.code == DOWNGRADE_REFUSED;
         }
-        seen.history.record_error(event, at);
+        last_error::record(&mut seen.history.last_error, event, at);
         self.record_stability(event, &mut seen, about, at);
         if let Some(about) = about.filter(|_| matches!(event.kind, EventKind::Succeeded | EventKind::Running)) {
             seen.is_report_outdated |= seen.report.is_some() && seen.runs.as_ref() != Some(&about.release);

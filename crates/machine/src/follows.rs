@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{CohortId, GraphPlacement, ProductId, Release, ReleaseId, Rollout};
+use tidegate_model::continuous::successors;
+use tidegate_model::{Catalog, CohortId, GraphPlacement, ProductId, Release, ReleaseId, Rollout, board};
 
 use crate::edit::{BumpRevision, Edit};
 
@@ -28,6 +29,26 @@ pub(crate) fn draft_of(source: &Release, id: ReleaseId, cohort: CohortId) -> Rel
         rollout: Rollout::draft(),
         ..source.clone()
     }
+}
+
+/// The copy of `target` that a rollback adds to a cohort, as a draft; `None` if the cohort has the bundle or chooses its releases itself.
+pub(crate) fn missing_copy(catalog: &Catalog, target: &Release, cohort: &CohortId) -> Option<Release> {
+    let (product, releases) = (&target.product, catalog.releases());
+    catalog.cohorts().get(&(product.clone(), cohort.clone())).filter(|stored| stored.body.follows.is_none())?;
+    let has_bundle = releases.values().any(|it| it.body.cohort == *cohort && it.body.bundle == target.bundle);
+    if has_bundle || board::split(catalog, product, cohort).is_some() {
+        return None;
+    }
+    let copy_of = |later: &Release| releases.get(copy_name(&later.id, cohort).as_str()).filter(|it| it.body.linked);
+    Some(Release {
+        id: ReleaseId::new(&copy_name(&target.id, cohort)).ok().filter(|id| !releases.contains_key(id))?,
+        cohort: cohort.clone(),
+        consents: BTreeSet::new(),
+        place: GraphPlacement::Latest,
+        next: Some(successors(catalog, target).find_map(copy_of)?.body.id.clone()),
+        rollout: Rollout::draft(),
+        ..target.clone()
+    })
 }
 
 /// The copies of a release, transitively. They are identified by name and bundle, so they remain copies after their cohort stops

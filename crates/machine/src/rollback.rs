@@ -10,7 +10,7 @@ use tidegate_model::{
     BundleId, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, is_recalled, version_of,
 };
 
-use crate::commands::target_copy;
+use crate::follows::missing_copy;
 use crate::settings::{CLUSTER_VERSION_MAX, SAFE_DEFAULTS};
 
 /// The default reason of the pause with which a refused rollback stops its release.
@@ -191,8 +191,7 @@ pub(crate) fn acknowledged(version: u32, target: &Release) -> Option<Release> {
 /// The target of a rollback, or its copy in another cohort, which the rollback may have to add.
 pub(crate) fn target_in(version: u32, catalog: &Catalog, target: &ReleaseId, cohort: &CohortId) -> Option<ReleaseId> {
     let is_there = |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| it.body.linked && it.body.cohort == *cohort);
-    let added =
-        || target_copy::missing_in(catalog, &catalog.releases().get(target).filter(|_| version >= SAFE_DEFAULTS)?.body, cohort);
+    let added = || missing_copy(catalog, &catalog.releases().get(target).filter(|_| version >= SAFE_DEFAULTS)?.body, cohort);
     let existing = Some(target.clone()).filter(is_there).or_else(|| copies(catalog, target).into_iter().find(is_there));
     existing.or_else(|| Some(added()?.id))
 }

@@ -12,7 +12,7 @@ mod product_trust;
 mod retention;
 mod rollback;
 mod stage_change;
-pub(crate) mod target_copy;
+mod target_copy;
 mod tokens;
 mod transition;
 mod waitlist;

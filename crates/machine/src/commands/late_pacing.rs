@@ -77,10 +77,11 @@ pub(crate) fn restore_earlier(edit: &mut Edit, withdrawn: &Release) {
 /// Moves the pacing if the edit has restricted a completed release, or ended that. Its devices get an earlier one meanwhile.
 pub(crate) fn follow_restrictions(edit: &mut Edit) {
     let marks = |release: &Release| (release.rollout.state, release.disabled, release.dead_end);
+    let is_wide_hold = |object: &&Object| matches!(object, Object::Hold(hold) if !is_for_one_device(&hold.body));
     let named = edit.changed().flat_map(|(name, before, after)| match (before, after) {
         (Some(Object::Release(old)), Some(Object::Release(new))) if marks(&old.body) != marks(&new.body) => vec![name.clone()],
         (Some(Object::Bundle(old)), Some(Object::Bundle(new))) if old.body.state != new.body.state => vec![name.clone()],
-        _ => [before, after].into_iter().flatten().filter(|it| matches!(it, Object::Hold(_))).flat_map(Object::uses).collect(),
+        _ => [before, after].into_iter().flatten().filter(is_wide_hold).flat_map(Object::uses).collect(),
     });
     let mut releases = BTreeSet::new();
     for name in named.filter(|name| matches!(name, ObjectRef::Release(_) | ObjectRef::Bundle(_))) {
@@ -105,7 +106,11 @@ fn is_unrestricted(edit: &Edit, release: &Release) -> bool {
     release.rollout.state == RolloutState::Completed
         && !(release.disabled || release.dead_end)
         && edit.bundle(&release.bundle).is_some_and(|bundle| bundle.body.state != BundleState::Recalled)
-        && holds.all(|hold| matches!(hold.body.scope, HoldScope::Device(_)))
+        && holds.all(|hold| is_for_one_device(&hold.body))
+}
+
+fn is_for_one_device(hold: &Hold) -> bool {
+    matches!(hold.scope, HoldScope::Device(_))
 }
 
 fn suits_devices_of(edit: &Edit, later: &Release, earlier: &Release) -> bool {
